@@ -13,7 +13,7 @@ func FuzzJAASComments(f *testing.F) {
 	f.Add(`a//b/*c*/"\`, `it's password='old' "`)
 	f.Fuzz(func(t *testing.T, password, comment string) {
 		if !utf8.ValidString(password) || strings.ContainsAny(comment, "\r\n") || strings.Contains(comment, "*/") {
-			t.Skip()
+			t.Skip("the password is not UTF-8, or the comment would end early")
 		}
 		quoted := `"` + strings.NewReplacer(`\`, `\\`, `"`, `\"`).Replace(password) + `"`
 		for _, c := range []string{"/* " + comment + "\n*/", "//" + comment + "\n"} {
