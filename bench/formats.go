@@ -325,5 +325,8 @@ func (d comparison) printFormats(out io.Writer, rep *report) {
 		}
 	}
 	fmt.Fprintln(tab)
-	printIggyRequests(tab, rows, d.rounds)
+	// A round without some request has no value for it, so the means are known only if no round is missing.
+	if rep.fewestRounds() == rep.rounds {
+		printIggyRequests(tab, rows, rep.rounds)
+	}
 }

@@ -28,3 +28,17 @@ kafka_gateway_iggy_requests_total{cause="read_back",operation="poll"} %d
 	printIggyRequests(&out, rep.rows(), 2)
 	require.Equal(t, "\nphase\trequests to Iggy\tbatch\nproduce\tpoll\t15.00\nproduce\tpoll: read_back\t2.00\n", out.String())
 }
+
+func TestMeansOfIggyRequestsNeedEveryRound(t *testing.T) {
+	rep := newReport(nil, 2)
+	put := rep.sink(&target{name: batchName})
+	afterAnotherRound := func() string {
+		put("produce", "MB/s", 100)
+		iggyRequestCounts{"send": 8}.put("produce", 1, put)
+		var out strings.Builder
+		comparison{}.printFormats(&out, rep)
+		return out.String()
+	}
+	require.NotContains(t, afterAnotherRound(), "requests to Iggy")
+	require.Regexp(t, `produce +send +8\.00`, afterAnotherRound())
+}

@@ -88,8 +88,8 @@ var tableLabels = strings.NewReplacer(
 	"each idle connection", "RSS per idle connection",
 )
 
-// heading says how many rounds the medians have. After an error or an interrupt, that is fewer than planned.
-func (r *report) heading() string {
+// fewestRounds returns how many rounds every figure has. After an error or an interrupt, that is fewer than planned.
+func (r *report) fewestRounds() int {
 	fewest := r.rounds
 	for k, byTarget := range r.values {
 		if k.unit == requestsUnit { // a round without such requests reports none
@@ -99,7 +99,12 @@ func (r *report) heading() string {
 			fewest = min(fewest, len(values))
 		}
 	}
-	if fewest < r.rounds {
+	return fewest
+}
+
+// heading says how many rounds the medians have.
+func (r *report) heading() string {
+	if fewest := r.fewestRounds(); fewest < r.rounds {
 		return fmt.Sprintf("medians of as few as %d of the %d planned rounds", fewest, r.rounds)
 	}
 	return fmt.Sprintf("medians of %d round(s)", r.rounds)
