@@ -20,7 +20,7 @@
 #   validated   200 producers of validated topics, and a bystander
 #   filtered    24 readers of a filtered topic's backlog, beside a producer and a consumer of the newest batch
 #
-# Without a PART, all run, which takes over an hour on two cores. ROUNDS is 5 by default. A load whose rounds last
+# Without a PART, all run, which takes about an hour and a half on two cores. ROUNDS is 5 by default. A load whose rounds last
 # under a second gets almost twice as many, and Java's slow producer about half.
 # BASELINE may name another kafka-gateway program, such as the last release. The parts clients, rarer, growth and validated
 # compare the gateway with it, and the comparisons of formats run it on Iggy in the batch format.
