@@ -30,6 +30,7 @@ type deadLetters struct {
 	config      func(group string) Config
 	saver       *saver
 	leadership  *leadership
+	losses      *losses
 	log         *zap.Logger
 	refusals    rate.Sometimes
 	failures    rate.Sometimes
@@ -42,9 +43,9 @@ type deadLetters struct {
 	active map[*partition]bool
 }
 
-func newDeadLetters(d Deps, saver *saver, leadership *leadership, workers *tasks.Group) *deadLetters {
+func newDeadLetters(d Deps, saver *saver, leadership *leadership, losses *losses, workers *tasks.Group) *deadLetters {
 	return &deadLetters{
-		writer: letterWriter{d.Store, d.Filters, d.Log}, config: d.Config, saver: saver, leadership: leadership, log: d.Log,
+		writer: letterWriter{d.Store, d.Filters, losses, d.Log}, config: d.Config, saver: saver, leadership: leadership, losses: losses, log: d.Log,
 		readTimeout: originalTimeout,
 		refusals:    rate.Sometimes{Interval: time.Minute}, failures: rate.Sometimes{Interval: time.Minute},
 		permits: make(chan struct{}, maxLetterWrites), workers: workers, active: map[*partition]bool{},
@@ -99,8 +100,9 @@ func (d *deadLetters) move(ctx context.Context, p *partition) bool {
 	overdue := !p.lettersFailing.IsZero() && time.Since(p.lettersFailing) >= d.readTimeout
 	last, err := d.writer.write(ctx, p.key, cfg, letters, overdue)
 	fields := []zap.Field{zap.String("group", p.group), zap.String("dead_letter_topic", cfg.DeadLetterTopic), zap.Error(err)}
+	refused := errors.Is(err, errRefused)
 	switch {
-	case errors.Is(err, errRefused):
+	case refused:
 		// As in Kafka, a wrong configuration does not stop the group. The records stay in their topic.
 		d.refusals.Do(func() { d.log.Warn("failed records of a share group are archived without a dead letter", fields...) })
 		last = letters[len(letters)-1].Last
@@ -116,7 +118,15 @@ func (d *deadLetters) move(ctx context.Context, p *partition) bool {
 	p.lettersFailing = time.Time{}
 	p.change(func(w *window.Window) bool {
 		for _, l := range letters {
-			w.DeadLettered(window.Range{First: l.First, Last: min(l.Last, last)})
+			finished := window.Range{First: l.First, Last: min(l.Last, last)}
+			w.DeadLettered(finished)
+			switch {
+			case l.Rejected: // a member has decided that
+			case refused:
+				d.losses.drop(p.key, finished)
+			default:
+				d.losses.deadLetter(finished)
+			}
 		}
 		d.saver.save(p.key)
 		return true

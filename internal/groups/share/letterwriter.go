@@ -37,6 +37,7 @@ var errRefused = errors.New("dead-lettering refused")
 type letterWriter struct {
 	store   Store
 	filters []Filter
+	losses  *losses
 	log     *zap.Logger
 }
 
@@ -61,16 +62,23 @@ func (w letterWriter) write(ctx context.Context, k key, cfg Config, letters []wi
 	err = w.append(ctx, k, target, b.build(letters))
 	if errors.Is(err, backend.ErrTooLarge) && len(b.originals) > 0 { // for the store, if not for the topic
 		b.originals, b.upTo = nil, letters[0].First
+		b.tooLarge = []window.Range{letters[0].Range}
 		err = w.append(ctx, k, target, b.build(letters))
 	}
 	if errors.Is(err, backend.ErrTooLarge) || errors.Is(err, backend.ErrInternalTopic) {
 		err = fmt.Errorf("%w: %w", errRefused, err)
 	}
-	if err == nil && unread != nil {
+	if err != nil {
+		return 0, err
+	}
+	for _, l := range b.incomplete {
+		w.losses.add(k, l.lost, window.Range{First: l.offset, Last: l.offset})
+	}
+	if unread != nil {
 		w.log.Warn("dead letters have no key and value, because their records cannot be read", zap.String("group", k.group),
 			zap.String("topic", source.Name), zap.Int32("partition", k.Index), zap.Int64("offset", letters[0].First), zap.Error(unread))
 	}
-	return b.last, err
+	return b.last, nil
 }
 
 func (w letterWriter) append(ctx context.Context, k key, target backend.Topic, data []byte) error {
@@ -115,7 +123,18 @@ type letterBatch struct {
 	limit     int   // bytes
 	upTo      int64 // the last source offset to consider
 	originals map[int64]record.Record
-	last      int64 // the last source offset that build has added
+	// tooLarge has the offsets whose originals may be missing because of their size.
+	tooLarge []window.Range
+
+	// The results of build.
+	last       int64 // the last source offset that it has added
+	incomplete []incompleteLetter
+}
+
+// incompleteLetter is a dead letter that lacks a part of its original.
+type incompleteLetter struct {
+	offset int64
+	lost   lossKind
 }
 
 // readOriginals copies the keys, values and headers of the first dead letters, and lowers upTo to where it
@@ -142,7 +161,7 @@ func (b *letterBatch) readOriginals(ctx context.Context, logs backend.Logs, lett
 			break
 		}
 		data, covered = rest, max(covered, batch.LastOffset())
-		_ = batch.Read(ctx, maxOriginalBytes, func(r *record.Record) error {
+		err = batch.Read(ctx, maxOriginalBytes, func(r *record.Record) error {
 			offset := batch.BaseOffset + int64(r.OffsetDelta)
 			for len(letters) > 0 && letters[0].Last < offset {
 				letters = letters[1:]
@@ -158,6 +177,9 @@ func (b *letterBatch) readOriginals(ctx context.Context, logs backend.Logs, lett
 			}
 			return nil
 		})
+		if errors.Is(err, record.ErrInvalid) && errors.Is(err, record.ErrTooLong) { // above maxOriginalBytes
+			b.tooLarge = append(b.tooLarge, window.Range{First: batch.BaseOffset, Last: batch.LastOffset()})
+		}
 	}
 	b.upTo = min(b.upTo, covered)
 	return ctx.Err()
@@ -179,21 +201,30 @@ func ownHeaders(all record.Headers) (own record.Headers) {
 func (b *letterBatch) build(letters []window.DeadLetter) []byte {
 	var builder record.Builder
 	builder.Begin(nil, record.Start{BaseTimestamp: time.Now().UnixMilli()})
+	b.incomplete = nil
 	delta := int32(0)
 	for _, l := range letters {
 		for offset := l.First; offset <= min(l.Last, b.upTo); offset++ {
-			r := b.originals[offset]
+			r, copied := b.originals[offset]
 			r.OffsetDelta = delta
 			r.Headers = b.headers(r.Headers, l, offset)
 			if delta > 0 && !builder.AddWithin(&r, min(b.limit, letterBatchBytes)) {
 				return builder.Finish(-1)
 			}
 			if delta == 0 && !builder.AddWithin(&r, b.limit) {
+				lost := lostHeaders
 				r.Headers = b.headers(record.Headers{}, l, offset)
 				if !builder.AddWithin(&r, b.limit) {
+					lost = lostCopies
 					r.Key, r.Value = nil, nil
 					builder.Add(&r)
 				}
+				if copied {
+					b.incomplete = append(b.incomplete, incompleteLetter{offset, lost})
+				}
+			}
+			if !copied && slices.ContainsFunc(b.tooLarge, func(large window.Range) bool { return large.Contains(offset) }) {
+				b.incomplete = append(b.incomplete, incompleteLetter{offset, lostCopies})
 			}
 			delta, b.last = delta+1, offset
 		}

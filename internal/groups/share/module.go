@@ -1,6 +1,9 @@
 package share
 
 import (
+	"fmt"
+
+	"github.com/prometheus/client_golang/prometheus"
 	"go.uber.org/fx"
 	"go.uber.org/zap"
 
@@ -35,6 +38,7 @@ type params struct {
 	Coordinator coordinator.Coordinator   `optional:"true"`
 	Settings    coordinator.GroupSettings `optional:"true"`
 	Peers       *peer.Node                `optional:"true"`
+	Metrics     prometheus.Registerer     `optional:"true"`
 
 	Fetch        BuiltinFetch          `optional:"true"`
 	Replacements *replacement.Set      `optional:"true"`
@@ -42,16 +46,16 @@ type params struct {
 	Plugins      chain.In[handler.Handler]
 }
 
-func provide(p params) (*Service, coordinator.SharePartitions) {
+func provide(p params) (*Service, coordinator.SharePartitions, error) {
 	if _, ok := coordinator.As[coordinator.ShareGroups](p.Coordinator); !ok || p.Backend == nil {
-		return nil, nil
+		return nil, nil, nil
 	}
 	log := p.Log.Named("share")
 	if reasons := bypassed(p.Fetch.Handler, p.Replacements, len(p.Middleware), p.Plugins.Links); len(reasons) > 0 {
 		p.Lifecycle.Append(fx.StartHook(func() {
 			log.Warn("share groups are off, because ShareFetch would bypass code that controls Fetch", zap.Strings("reasons", reasons))
 		}))
-		return nil, nil
+		return nil, nil, nil
 	}
 	deps := Deps{
 		Store: p.Backend, Log: log, Roles: scaleout.RolesOf(p.Backend), Peers: p.Peers,
@@ -63,10 +67,13 @@ func provide(p params) (*Service, coordinator.SharePartitions) {
 		}
 	}
 	s := New(deps)
+	if err := s.losses.metrics.Register(p.Metrics); err != nil {
+		return nil, nil, fmt.Errorf("register the metrics of share groups: %w", err)
+	}
 	// The service depends on the coordinator, so fx cannot inject it there.
 	if c, ok := coordinator.As[sharePartitionsUser](p.Coordinator); ok {
 		c.UseSharePartitions(s)
 	}
 	p.Lifecycle.Append(fx.StartStopHook(s.Start, s.Stop))
-	return s, s
+	return s, s, nil
 }

@@ -75,6 +75,7 @@ type Service struct {
 	partitions *registry
 	saver      *saver
 	letters    *deadLetters
+	losses     *losses
 	leadership *leadership
 	handover   *handover
 	directory  directory
@@ -89,11 +90,11 @@ type Service struct {
 func New(d Deps) *Service {
 	s := &Service{
 		store: d.Store, config: d.Config, log: newPartitionLog(d.Store, d.Roles), partitions: newRegistry(), leadership: newLeadership(d.Roles),
-		logger: d.Log, warnings: rate.Sometimes{Interval: time.Minute}, workers: tasks.New(),
+		logger: d.Log, warnings: rate.Sometimes{Interval: time.Minute}, workers: tasks.New(), losses: newLosses(d.Store, d.Log),
 	}
 	s.Sessions = newSessions(s.releaseAll)
 	s.saver = newSaver(d.Store, s.encode, d.Log)
-	s.letters = newDeadLetters(d, s.saver, s.leadership, s.workers)
+	s.letters = newDeadLetters(d, s.saver, s.leadership, s.losses, s.workers)
 	s.handover = &handover{store: d.Store, leadership: s.leadership, partitions: s.partitions, saver: s.saver, letters: s.letters}
 	s.directory = &local{s}
 	if d.Roles != nil {
@@ -119,6 +120,7 @@ func (s *Service) Start(ctx context.Context) error {
 		}
 	}
 	s.workers.Go(s.saver.run)
+	s.workers.Go(s.losses.run)
 	s.every(tick, func(context.Context) { s.expireLocks() })
 	s.every(sweepInterval, s.dropDeletedTopics)
 	if s.surveyor != nil {
@@ -154,7 +156,10 @@ func (s *Service) warn(ctx context.Context, err error) {
 }
 
 // Stop ends the background work. Every confirmed acknowledgement is stored already.
-func (s *Service) Stop() { s.workers.Stop() }
+func (s *Service) Stop() {
+	s.workers.Stop()
+	s.losses.flush()
+}
 
 func (s *Service) every(interval time.Duration, do func(context.Context)) {
 	s.workers.Go(func(ctx context.Context) {
@@ -196,6 +201,7 @@ func (s *Service) change(p *partition, transition func(*window.Window) bool) (co
 		if transition(w) {
 			commit = s.saver.save(p.key) // with the lock, so that it precedes a release
 		}
+		s.losses.drop(p.key, w.TakeDropped()...)
 		return commit != nil
 	})
 	if changed {

@@ -74,9 +74,9 @@ func (w *Window) Acquire(c *Claim, b Batch) bool {
 
 // skip finishes offsets that have no record.
 func (w *Window) skip(r Range) {
-	w.update(r, func(s *status) {
+	w.update(r, func(s *span) {
 		if s.state == available {
-			*s = status{state: done}
+			s.status = status{state: done}
 		}
 	})
 	if end := w.end(); r.First <= end && end <= r.Last {
@@ -105,7 +105,7 @@ func (a *acquisition) takeAvailable(r Range) {
 		if part := s.Intersect(r).head(a.quota); part.Len() > 0 {
 			lock := a.lock(part, s.deliveries)
 			lock.pause = s.pause
-			a.update(part, func(s *status) { *s = lock })
+			a.update(part, func(s *span) { s.status = lock })
 			i = a.find(part.Last)
 		}
 	}

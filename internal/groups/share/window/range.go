@@ -6,6 +6,9 @@ type Range struct{ First, Last int64 }
 // Len returns the number of offsets.
 func (r Range) Len() int64 { return max(r.Last-r.First+1, 0) }
 
+// Contains reports whether an offset is in the range.
+func (r Range) Contains(offset int64) bool { return r.First <= offset && offset <= r.Last }
+
 // Intersect returns the offsets that are in both ranges.
 func (r Range) Intersect(other Range) Range {
 	return Range{max(r.First, other.First), min(r.Last, other.Last)}

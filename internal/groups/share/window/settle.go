@@ -44,12 +44,12 @@ func (w *Window) Acknowledge(cfg Config, member string, now time.Time, acks []Ac
 		}
 	}
 	for _, a := range acks {
-		w.update(a.Range, func(s *status) {
+		w.update(a.Range, func(s *span) {
 			switch a.Type {
 			case Gap, Accept:
-				*s = status{state: done}
+				s.status = status{state: done}
 			case Release:
-				s.release(cfg)
+				w.release(cfg, s)
 			case Reject:
 				s.fail(cfg, rejected)
 			case Renew:
@@ -85,36 +85,47 @@ func (w *Window) check(cfg Config, member string, a Ack) error {
 
 func (s *status) heldBy(member string) bool { return s.state == acquired && s.member == member }
 
-func (s *status) release(cfg Config) {
-	if s.deliveries >= cfg.DeliveryLimit {
-		s.fail(cfg, exhausted)
+func (w *Window) release(cfg Config, s *span) {
+	if s.deliveries < cfg.DeliveryLimit {
+		s.status = status{deliveries: s.deliveries}
 		return
 	}
-	*s = status{deliveries: s.deliveries}
+	s.fail(cfg, exhausted)
+	if s.state == done {
+		w.dropped = append(w.dropped, s.Range)
+	}
 }
 
-func (s *status) fail(cfg Config, why state) {
+// TakeDropped returns the ranges that have reached the delivery limit since its last call, and that are done
+// without a dead letter.
+func (w *Window) TakeDropped() []Range {
+	dropped := w.dropped
+	w.dropped = nil
+	return dropped
+}
+
+func (s *span) fail(cfg Config, why state) {
 	if cfg.DeadLetter {
-		*s = status{state: why, deliveries: s.deliveries}
+		s.status = status{state: why, deliveries: s.deliveries}
 		return
 	}
-	*s = status{state: done}
+	s.status = status{state: done}
 }
 
 // Expire releases the locks that have timed out, and reports whether there were any.
 func (w *Window) Expire(cfg Config, now time.Time) bool {
-	return w.releaseIf(cfg, func(s *status) bool { return s.state == acquired && !now.Before(s.until) })
+	return w.releaseIf(cfg, func(s *span) bool { return s.state == acquired && !now.Before(s.until) })
 }
 
 // ReleaseAll releases the locks of a member, and reports whether there were any.
 func (w *Window) ReleaseAll(cfg Config, member string) bool {
-	return w.releaseIf(cfg, func(s *status) bool { return s.heldBy(member) })
+	return w.releaseIf(cfg, func(s *span) bool { return s.heldBy(member) })
 }
 
-func (w *Window) releaseIf(cfg Config, matches func(*status) bool) (released bool) {
+func (w *Window) releaseIf(cfg Config, matches func(*span) bool) (released bool) {
 	for i := range w.spans {
-		if s := &w.spans[i].status; matches(s) {
-			s.release(cfg)
+		if s := &w.spans[i]; matches(s) {
+			w.release(cfg, s)
 			released = true
 		}
 	}
@@ -126,9 +137,10 @@ func (w *Window) releaseIf(cfg Config, matches func(*status) bool) (released boo
 
 // Withhold releases records that a member has acquired but may not see. The delivery counts.
 func (w *Window) Withhold(cfg Config, member string, now time.Time, ranges []Delivered) {
-	w.takeBack(member, ranges, func(s *status) {
+	w.takeBack(member, ranges, func(s *span) {
 		earlier := s.pause
-		if s.release(cfg); s.state == available {
+		w.release(cfg, s)
+		if s.state == available {
 			s.pause = earlier.with(member, now)
 		}
 	})
@@ -136,12 +148,12 @@ func (w *Window) Withhold(cfg Config, member string, now time.Time, ranges []Del
 
 // Undo releases records that a member has acquired but was not sent. The delivery does not count.
 func (w *Window) Undo(member string, ranges []Delivered) {
-	w.takeBack(member, ranges, func(s *status) { *s = status{deliveries: s.deliveries - 1, pause: s.pause} })
+	w.takeBack(member, ranges, func(s *span) { s.status = status{deliveries: s.deliveries - 1, pause: s.pause} })
 }
 
-func (w *Window) takeBack(member string, ranges []Delivered, change func(*status)) {
+func (w *Window) takeBack(member string, ranges []Delivered, change func(*span)) {
 	for _, d := range ranges {
-		w.update(d.Range, func(s *status) {
+		w.update(d.Range, func(s *span) {
 			if s.heldBy(member) && s.deliveries == d.Count {
 				change(s)
 			}
@@ -169,9 +181,9 @@ func (w *Window) DeadLetters() (letters []DeadLetter) {
 
 // DeadLettered finishes the offsets in r that await the dead-letter topic.
 func (w *Window) DeadLettered(r Range) {
-	w.update(r, func(s *status) {
+	w.update(r, func(s *span) {
 		if s.state == rejected || s.state == exhausted {
-			*s = status{state: done}
+			s.status = status{state: done}
 		}
 	})
 	w.normalize()

@@ -65,6 +65,8 @@ type Window struct {
 	spans []span
 	// inFlight counts the offsets of spans that are not done.
 	inFlight int64
+	// dropped has the ranges that TakeDropped has not returned yet.
+	dropped []Range
 }
 
 // New returns a window that delivers from an offset on.
@@ -97,9 +99,9 @@ func (w *Window) Advance(logStart int64) bool {
 	if changed {
 		w.spans = append(w.spans, span{Range{end, logStart - 1}, status{state: done}})
 	}
-	w.update(Range{w.start, logStart - 1}, func(s *status) {
+	w.update(Range{w.start, logStart - 1}, func(s *span) {
 		if s.state == available || s.state == acquired {
-			*s, changed = status{state: done}, true
+			s.status, changed = status{state: done}, true
 		}
 	})
 	w.normalize()
@@ -130,13 +132,13 @@ func (w *Window) split(offset int64) int {
 }
 
 // update calls change for the part of each span that lies in r. The caller normalizes.
-func (w *Window) update(r Range, change func(*status)) {
+func (w *Window) update(r Range, change func(*span)) {
 	if r = r.Intersect(Range{w.start, w.end() - 1}); r.Len() == 0 {
 		return
 	}
 	from := w.split(r.First)
 	for i, to := from, w.split(r.Last+1); i < to; i++ {
-		change(&w.spans[i].status)
+		change(&w.spans[i])
 	}
 }
 
