@@ -216,7 +216,7 @@ func (c *conn) work(t *turn) error {
 	}
 	c.idleSince.Store(int64(c.age()))
 	c.state.Add(-1)
-	if err == nil && t.yielded == nil && c.s.draining.Load() {
+	if err == nil && t.yielded == nil && c.s.draining() {
 		return errShutdown
 	}
 	return err

@@ -134,3 +134,23 @@ func TestDrainReportsStubbornWork(t *testing.T) {
 		<-r.ends()
 	})
 }
+
+// A handler that keeps state for a connection, such as a share session, can tell a shutdown from a client that has gone.
+func TestDrainBeginsBeforeConnectionsClose(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		const connections = 50
+		drained := make(chan bool, connections)
+		r := pipes(t, nil, dispatchtest.Heartbeat(func(ctx context.Context, call handler.Call, _ *kmsg.HeartbeatRequest) (*kmsg.HeartbeatResponse, error) {
+			context.AfterFunc(ctx, func() { drained <- call.Drain.Err() != nil })
+			return kmsg.NewPtrHeartbeatResponse(), nil
+		}))
+		for range connections {
+			r.pipe().ask(quick(0), 4)
+		}
+		require.NoError(t, r.Stop(context.Background()))
+		for range connections {
+			require.True(t, <-drained)
+		}
+	})
+}

@@ -240,7 +240,7 @@ func (l *listener) admit(nc net.Conn) {
 	c := newConn(l, nc, counted)
 	c.proxied = proxied
 	s.mu.Lock()
-	if s.draining.Load() {
+	if s.draining() {
 		s.mu.Unlock()
 		nc.Close()
 		return

@@ -165,7 +165,7 @@ func (c *conn) judge(err error) {
 	}
 	failed, dispatched := errors.AsType[*dispatch.Error](err)
 	switch {
-	case c.s.draining.Load(), c.failedWithinLimit(), errors.Is(err, guard.ErrBudget), errors.Is(err, errLastResponse),
+	case c.s.draining(), c.failedWithinLimit(), errors.Is(err, guard.ErrBudget), errors.Is(err, errLastResponse),
 		errors.Is(err, security.ErrUnavailable), errors.Is(err, context.DeadlineExceeded),
 		dispatched && levelOf(failed.Reason) > zap.DebugLevel:
 		c.opening.Void()

@@ -148,7 +148,7 @@ func (c *conn) admit(t *turn) error {
 func (c *conn) makeRoom(t *turn) error {
 	if c.s.dispatch.Overlaps(t.frame.Payload) {
 		err := c.limitOverlap(t)
-		if err != nil || !c.throttledLately() && !c.s.draining.Load() {
+		if err != nil || !c.throttledLately() && !c.s.draining() {
 			return err
 		}
 	}
@@ -156,7 +156,7 @@ func (c *conn) makeRoom(t *turn) error {
 		return err
 	}
 	c.unmuted()
-	if c.s.draining.Load() {
+	if c.s.draining() {
 		return errShutdown
 	}
 	return nil
@@ -226,7 +226,7 @@ func (t *turn) AwaitTurn() time.Duration {
 func (c *conn) finish(y *yielded, err error) {
 	if err != nil {
 		c.socket.interrupt()
-	} else if c.s.draining.Load() {
+	} else if c.s.draining() {
 		c.closeIdle()
 	}
 	y.err = err

@@ -79,7 +79,7 @@ func (c *conn) gone(err error) bool {
 // reason classifies why a connection closed, for a metric and the log.
 func (c *conn) reason(err error) dispatch.Reason {
 	if c.gone(err) {
-		if c.s.draining.Load() {
+		if c.s.draining() {
 			return shutdown
 		}
 		return clientClosed

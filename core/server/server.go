@@ -58,7 +58,7 @@ type Server struct {
 
 	running   sync.WaitGroup // the accepting goroutines and every connection
 	accepted  atomic.Uint64  // numbers the connections
-	draining  atomic.Bool
+	stopped   atomic.Bool    // Stop has been called
 	listening atomic.Bool
 	withdrawn atomic.Bool // see withdraw.go
 	mu        sync.Mutex
@@ -237,15 +237,15 @@ func (s *Server) Bound() []Bound {
 // their connections closed. It returns an error if requests still run after
 // that. Stop before Start, and a second Stop, do nothing.
 func (s *Server) Stop(ctx context.Context) error {
-	if s.Addr() == nil || !s.draining.CompareAndSwap(false, true) {
+	if s.Addr() == nil || !s.stopped.CompareAndSwap(false, true) {
 		return nil
 	}
 	defer s.closeListeners()
+	s.beginDrain() // first, so that a handler can tell why its connection has ended
 	s.each((*conn).closeIdle)
 	for _, l := range s.listeners {
 		l.stopAccepting()
 	}
-	s.beginDrain()
 
 	ended := make(chan struct{})
 	go func() {
@@ -269,6 +269,9 @@ func (s *Server) Stop(ctx context.Context) error {
 	}
 	return nil
 }
+
+// draining reports whether the shutdown has begun.
+func (s *Server) draining() bool { return s.drain.Err() != nil }
 
 // closeListeners closes the listeners and their transports.
 func (s *Server) closeListeners() {

@@ -13,7 +13,7 @@ var (
 // reason. It may be called at any time.
 func (s *Server) Ready() error {
 	switch {
-	case s.draining.Load():
+	case s.draining():
 		return errDraining
 	case !s.listening.Load():
 		return errNotListening
