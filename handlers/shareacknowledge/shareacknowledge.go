@@ -57,14 +57,15 @@ func (a acknowledger) acknowledge(ctx context.Context, call handler.Call, req *k
 
 	// Submit the acknowledgements of all partitions before waiting for any, so that they can be
 	// stored together. Readable checks that a partition exists and that the caller may read it.
-	acks := shareapi.Acknowledger{Service: a.service, Member: member, Readable: shareapi.NewReadable(call, a.topics), Renews: req.IsRenewAck}
+	closes := req.ShareSessionEpoch == share.CloseEpoch // the client closes its session
+	acks := shareapi.Acknowledger{Service: a.service, Member: member, Readable: shareapi.NewReadable(call, a.topics), Renews: req.IsRenewAck, Closes: closes}
 	var pending []shareapi.Acknowledgement
 	for _, t := range req.Topics {
 		for _, p := range t.Partitions {
 			pending = append(pending, shareapi.Acknowledge(ctx, acks, backend.Partition{Topic: t.TopicID, Index: p.Partition}, p.AcknowledgementBatches))
 		}
 	}
-	if req.ShareSessionEpoch == share.CloseEpoch { // the client closes its session
+	if closes {
 		a.service.Sessions.Close(member)
 	}
 	for _, t := range req.Topics {

@@ -31,7 +31,7 @@ func TestScenarios(t *testing.T) {
 
 func TestMovedPartitionNamesItsLeader(t *testing.T) {
 	e, move := sharetest.OpenLeader(t)
-	_, err := e.Service.Sessions.Open(t.Context(), share.Member{Group: "g", ID: "m"}, nil)
+	_, err := e.Service.Sessions.Open(t.Context(), t.Context(), share.Member{Group: "g", ID: "m"}, nil)
 	require.NoError(t, err)
 	move()
 	accept := []kmsg.ShareAcknowledgeRequestTopicPartitionAcknowledgementBatch{{AcknowledgeTypes: []int8{1}}}

@@ -10,11 +10,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"go.uber.org/goleak"
 
-	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/core/handlertest"
 	"github.com/iggykafka/gateway/core/settings"
-	"github.com/iggykafka/gateway/internal/groups/share"
 	"github.com/iggykafka/gateway/internal/groups/share/sharetest"
 )
 
@@ -41,17 +39,6 @@ func TestLongGroupIDIsRefused(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, kerr.InvalidRequest.Code, resp.(*kmsg.ShareFetchResponse).ErrorCode)
 	require.ErrorIs(t, e.Admit(t.Context(), handler.Call{}, kmsg.ACLOperationRead, group), kerr.InvalidGroupID)
-}
-
-// A client that alternates ShareFetch and ShareAcknowledge fetches only at even epochs.
-func TestPartitionsTakeTurns(t *testing.T) {
-	f, m := fetcher{service: sharetest.Open(t).Service}, share.Member{Group: "g", ID: "m"}
-	partitions, err := f.service.Sessions.Open(t.Context(), m, []backend.Partition{{Index: 0}, {Index: 1}})
-	require.NoError(t, err)
-	for i := range int32(4) {
-		req := f.request(handler.Call{}, m, &kmsg.ShareFetchRequest{ShareSessionEpoch: 2 * i}, partitions, 2)
-		require.Equal(t, i%2, req.Partitions[0].Index)
-	}
 }
 
 func TestMovedPartitionNamesItsLeader(t *testing.T) {

@@ -3,6 +3,7 @@ package share
 import (
 	"context"
 	"math"
+	"slices"
 	"time"
 
 	"github.com/iggykafka/gateway/core/backend"
@@ -62,6 +63,7 @@ func (s *Service) Abandon(d *Delivery) {
 // Finish releases the acquired records that the response does not list. Unless they were postponed,
 // they were withheld, which counts as a delivery.
 func (s *Service) Finish(d *Delivery, sent map[backend.Partition][]window.Range) {
+	s.keepTurn(d, sent)
 	for _, f := range d.fetched {
 		missing := window.Subtract(f.Acquired, sent[f.Partition])
 		if len(missing) == 0 {
@@ -79,6 +81,24 @@ func (s *Service) Finish(d *Delivery, sent map[backend.Partition][]window.Range)
 			})
 		}
 	}
+}
+
+// keepTurn keeps a partition from losing its turn if all its records were postponed for those of earlier ones.
+func (s *Service) keepTurn(d *Delivery, sent map[backend.Partition][]window.Range) {
+	if len(d.postponed) == 0 || len(d.fetched) == 0 {
+		return
+	}
+	results, earlier := slices.Clone(d.fetched), false
+	for i, r := range results {
+		_, postponed := d.postponed[r.Partition]
+		switch {
+		case len(sent[r.Partition]) > 0:
+			earlier = true
+		case postponed && earlier:
+			results[i] = Fetched{Partition: r.Partition, backlog: true}
+		}
+	}
+	s.Sessions.setTurn(d.member, nextTurn(results))
 }
 
 func (s *Service) undo(m Member, id backend.Partition, acquired []window.Delivered) {

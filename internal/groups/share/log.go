@@ -89,7 +89,7 @@ func describe(ctx context.Context, data []byte, from int64, visible backend.Stab
 	var (
 		batches []storedBatch
 		aborted = visible.AbortFinder()
-		scanner = holeScanner{memory: memory}
+		scanner = holeScanner{workMemory{budget: memory}}
 	)
 	for len(data) > 0 {
 		b, rest, err := record.Parse(data)
@@ -117,24 +117,32 @@ func describe(ctx context.Context, data []byte, from int64, visible backend.Stab
 	return batches, nil
 }
 
-// holeScanner finds the offsets at which compaction has left records.
-type holeScanner struct {
-	memory   handler.ElasticMemory
+// workMemory is a reservation that the work on one batch after another reuses.
+type workMemory struct {
+	budget   handler.ElasticMemory
 	reserved int64
 }
+
+// ensure reports whether a total of size bytes is reserved. It does not wait for them.
+func (m *workMemory) ensure(ctx context.Context, size int64) bool {
+	if size > m.reserved {
+		if ok, _ := m.budget.TryReserve(ctx, size-m.reserved); !ok {
+			return false
+		}
+		m.reserved = size
+	}
+	return true
+}
+
+// holeScanner finds the offsets at which compaction has left records.
+type holeScanner struct{ memory workMemory }
 
 // records returns the offsets of a batch's records. If it cannot decode the batch, it returns all
 // offsets, and the member reports the holes as gaps.
 func (s *holeScanner) records(ctx context.Context, b record.Batch) []window.Range {
 	all := []window.Range{{First: b.BaseOffset, Last: b.LastOffset()}}
-	if int64(b.Count) >= all[0].Len() || !b.ValidCRC() {
+	if int64(b.Count) >= all[0].Len() || !b.ValidCRC() || !s.memory.ensure(ctx, b.DecoderMemory()) {
 		return all
-	}
-	if missing := b.DecoderMemory() - s.reserved; missing > 0 {
-		if ok, _ := s.memory.TryReserve(ctx, missing); !ok {
-			return all
-		}
-		s.reserved += missing
 	}
 	var found []window.Range
 	last := int32(-1)

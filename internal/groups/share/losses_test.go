@@ -1,6 +1,7 @@
 package share
 
 import (
+	"context"
 	"fmt"
 	"strings"
 	"testing"
@@ -56,7 +57,7 @@ func TestRecordsAtTheDeliveryLimitLeaveATrace(t *testing.T) {
 					logs := f.observeLog()
 					f.produce("a", "b")
 					for range 2 {
-						_, err := f.Sessions.Open(t.Context(), member, nil)
+						_, err := f.Sessions.Open(t.Context(), context.Background(), member, nil)
 						require.NoError(t, err)
 						useUpDelivery(f, f.fetch(time.Minute))
 					}

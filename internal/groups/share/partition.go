@@ -56,9 +56,10 @@ type partition struct {
 	closed atomic.Bool
 
 	// reading is a semaphore for the fetch that reads the log. Others would read the same records
-	// in vain. It guards sizes.
+	// in vain. It guards sizes and rebuilt.
 	reading chan struct{}
 	sizes   sizeEstimate
+	rebuilt *bool // nil until Service.rebuildsBatches knows
 
 	// lettersFailing is since when its dead letters cannot be written. deadLetters.work owns it.
 	lettersFailing time.Time
@@ -109,7 +110,7 @@ func (p *partition) close() {
 func (p *partition) drained(c window.Claim, end int64) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	c.Member = "" // nothing is withheld from this one
+	c.Member, c.Departures = "", math.MaxUint64 // nothing is left to others than this one
 	offset, ok := p.window.Next(&c)
 	return !p.closed.Load() && (!ok || offset >= end)
 }

@@ -18,6 +18,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"sync/atomic"
 	"time"
 
 	"github.com/google/uuid"
@@ -80,6 +81,8 @@ type Service struct {
 	handover   *handover
 	directory  directory
 	surveyor   *surveyor // nil if this gateway is the only one
+	// departures is the latest window.Departure's number.
+	departures atomic.Uint64
 
 	logger   *zap.Logger
 	warnings rate.Sometimes
@@ -92,7 +95,7 @@ func New(d Deps) *Service {
 		store: d.Store, config: d.Config, log: newPartitionLog(d.Store, d.Roles), partitions: newRegistry(), leadership: newLeadership(d.Roles),
 		logger: d.Log, warnings: rate.Sometimes{Interval: time.Minute}, workers: tasks.New(), losses: newLosses(d.Store, d.Log),
 	}
-	s.Sessions = newSessions(s.releaseAll)
+	s.Sessions = newSessions(s.depart, s.interrupt)
 	s.saver = newSaver(d.Store, s.encode, d.Log)
 	s.letters = newDeadLetters(d, s.saver, s.leadership, s.losses, s.workers)
 	s.handover = &handover{store: d.Store, leadership: s.leadership, partitions: s.partitions, saver: s.saver, letters: s.letters}
@@ -169,7 +172,13 @@ func (s *Service) every(interval time.Duration, do func(context.Context)) {
 
 // Acknowledge applies a member's acknowledgements for one partition, all or none. They may be
 // confirmed to the member once the commit has succeeded.
-func (s *Service) Acknowledge(m Member, id backend.Partition, acks []window.Ack) (commit *Commit, err error) {
+func (s *Service) Acknowledge(m Member, id backend.Partition, acks []window.Ack) (*Commit, error) {
+	return s.acknowledge(m, id, func(w *window.Window, cfg window.Config, now time.Time) error {
+		return w.Acknowledge(cfg, m.ID, now, acks)
+	})
+}
+
+func (s *Service) acknowledge(m Member, id backend.Partition, apply func(*window.Window, window.Config, time.Time) error) (commit *Commit, err error) {
 	p, err := s.find(key{m.Group, id})
 	switch {
 	case err != nil && s.leadership.awaitsLoad(id): // the locks were those of an earlier leader
@@ -181,7 +190,7 @@ func (s *Service) Acknowledge(m Member, id backend.Partition, acks []window.Ack)
 	cfg, now := s.config(m.Group).Config, time.Now()
 	commit = s.change(p, func(w *window.Window) bool {
 		expired := w.Expire(cfg, now)
-		err = w.Acknowledge(cfg, m.ID, now, acks)
+		err = apply(w, cfg, now)
 		return expired || err == nil
 	})
 	return commit, err
@@ -215,13 +224,6 @@ func (s *Service) change(p *partition, transition func(*window.Window) bool) (co
 func (s *Service) encode(k key) (value []byte, ok bool) {
 	ok = s.leadership.whileStorable(k.Partition, func() { value = s.partitions.encode(k) })
 	return value, ok
-}
-
-func (s *Service) releaseAll(m Member) {
-	cfg := s.config(m.Group).Config
-	for _, p := range s.partitions.ofGroup(m.Group) {
-		s.change(p, func(w *window.Window) bool { return w.ReleaseAll(cfg, m.ID) })
-	}
 }
 
 func (s *Service) expireLocks() {

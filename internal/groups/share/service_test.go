@@ -155,12 +155,16 @@ func TestLocksEndByTimeoutAndWithTheConnection(t *testing.T) {
 	}
 	f.restart()
 	conn, disconnect := context.WithCancel(t.Context())
-	_, err := f.Sessions.Open(conn, member, nil)
+	_, err := f.Sessions.Open(conn, context.Background(), member, nil)
 	require.NoError(t, err)
 	f.produce("a")
 	f.acquires("[{{0 0} 1}]")
 	disconnect()
-	f.acquires("[{{0 0} 2}]")
+	acquired := f.fetch(time.Minute).Acquired
+	if len(acquired) == 0 { // that fetch began before the session had ended
+		acquired = f.fetch(time.Minute).Acquired
+	}
+	require.Equal(t, "[{{0 0} 2}]", fmt.Sprint(acquired))
 	_, err = f.Sessions.Continue(member, 1, nil, nil)
 	require.ErrorIs(t, err, kerr.ShareSessionNotFound)
 }
@@ -214,23 +218,23 @@ func TestDeletionFailsUntilItIsStored(t *testing.T) {
 }
 
 func TestOneConnectionCannotTakeAllSessions(t *testing.T) {
-	sessions := newSessions(func(Member) {})
+	sessions := newSessions(func(Member) {}, func(Member) {})
 	for i := range 100 {
-		_, err := sessions.Open(t.Context(), Member{"g", fmt.Sprint(i)}, nil)
+		_, err := sessions.Open(t.Context(), context.Background(), Member{"g", fmt.Sprint(i)}, nil)
 		require.NoError(t, err)
 	}
-	_, err := sessions.Open(t.Context(), member, nil)
+	_, err := sessions.Open(t.Context(), context.Background(), member, nil)
 	require.ErrorIs(t, err, kerr.ShareSessionLimitReached)
 	sessions.Close(Member{"g", "0"})
-	_, err = sessions.Open(t.Context(), member, nil)
+	_, err = sessions.Open(t.Context(), context.Background(), member, nil)
 	require.NoError(t, err)
 
 	other, disconnect := context.WithCancel(t.Context())
 	defer disconnect()
-	_, err = sessions.Open(other, Member{strings.Repeat("g", 4<<20), "m"}, nil)
+	_, err = sessions.Open(other, context.Background(), Member{strings.Repeat("g", 4<<20), "m"}, nil)
 	require.ErrorIs(t, err, kerr.ShareSessionLimitReached)
 	large := Member{strings.Repeat("g", 4<<20-1), "m"}
-	_, err = sessions.Open(other, large, nil)
+	_, err = sessions.Open(other, context.Background(), large, nil)
 	require.NoError(t, err)
 	_, err = sessions.Continue(large, 1, []backend.Partition{{}}, nil)
 	require.ErrorIs(t, err, kerr.ShareSessionLimitReached)

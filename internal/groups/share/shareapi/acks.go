@@ -47,6 +47,8 @@ type Acknowledger struct {
 	Readable *Readable
 	// Renews is the request's IsRenewAck.
 	Renews bool
+	// Closes is set if the request closes the member's session.
+	Closes bool
 }
 
 // Acknowledge applies the batches of one partition, all or none. It does not wait for the store.
@@ -58,7 +60,11 @@ func Acknowledge[B AckBatch](ctx context.Context, a Acknowledger, p backend.Part
 	if err != nil {
 		return Acknowledgement{err: err}
 	}
-	commit, err := a.Service.Acknowledge(a.Member, p, acks)
+	apply := a.Service.Acknowledge
+	if a.Closes {
+		apply = a.Service.AcknowledgeLast
+	}
+	commit, err := apply(a.Member, p, acks)
 	return Acknowledgement{commit, err}
 }
 

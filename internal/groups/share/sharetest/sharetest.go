@@ -95,7 +95,7 @@ func (e Env) Scenario(h handler.Handler) handlertest.Env {
 		Commands: map[string]func(*testing.T, *datadriven.TestData) string{
 			"acquire": func(t *testing.T, _ *datadriven.TestData) string {
 				m := share.Member{Group: "g", ID: "m"}
-				partitions, err := e.Service.Sessions.Open(context.Background(), m, []backend.Partition{Partition})
+				partitions, err := e.Service.Sessions.Open(context.Background(), context.Background(), m, []backend.Partition{Partition})
 				require.NoError(t, err)
 				fetched, err := e.Service.Fetch(t.Context(), handler.Call{}, share.FetchRequest{Member: m, Partitions: partitions, MaxBytes: 1 << 20, MaxRecords: 100})
 				require.NoError(t, err)

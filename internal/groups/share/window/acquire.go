@@ -10,6 +10,8 @@ type Claim struct {
 	Config
 	Member string
 	Now    time.Time
+	// Departures is the Number of the latest Departure before the member's fetch began.
+	Departures uint64
 	// Records is how many more records the member wants. Acquire lowers it.
 	Records int64
 	// Exact forbids exceeding Records or MaxLocks to end with a batch (KIP-1206).
@@ -38,10 +40,10 @@ func (w *Window) Next(c *Claim) (offset int64, ok bool) {
 	return w.end(), w.inFlight < c.MaxLocks
 }
 
-// offeredTo reports whether a claim may acquire a span. Withheld records are left to the other
+// offeredTo reports whether a claim may acquire a span. Some records are left to other
 // members for a while.
 func (s *status) offeredTo(c *Claim) bool {
-	return s.state == available && !s.pause.excludes(c.Member, c.Now)
+	return s.state == available && !s.pause.excludes(c)
 }
 
 // Acquire locks the available records of a batch, and finishes its offsets without records. It

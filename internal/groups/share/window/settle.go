@@ -38,6 +38,10 @@ var (
 // Acknowledge applies all acknowledgements or none. They are ascending and disjoint. As in Kafka,
 // those below the start are ignored: retention may have overtaken the member.
 func (w *Window) Acknowledge(cfg Config, member string, now time.Time, acks []Ack) error {
+	return w.acknowledge(cfg, member, now, acks, func(s *span) { w.release(cfg, s) })
+}
+
+func (w *Window) acknowledge(cfg Config, member string, now time.Time, acks []Ack, release func(*span)) error {
 	for _, a := range acks {
 		if err := w.check(cfg, member, a); err != nil {
 			return err
@@ -49,7 +53,7 @@ func (w *Window) Acknowledge(cfg Config, member string, now time.Time, acks []Ac
 			case Gap, Accept:
 				s.status = status{state: done}
 			case Release:
-				w.release(cfg, s)
+				release(s)
 			case Reject:
 				s.fail(cfg, rejected)
 			case Renew:
@@ -114,18 +118,14 @@ func (s *span) fail(cfg Config, why state) {
 
 // Expire releases the locks that have timed out, and reports whether there were any.
 func (w *Window) Expire(cfg Config, now time.Time) bool {
-	return w.releaseIf(cfg, func(s *span) bool { return s.state == acquired && !now.Before(s.until) })
+	expired := func(s *span) bool { return s.state == acquired && !now.Before(s.until) }
+	return w.unlockIf(expired, func(s *span) { w.release(cfg, s) })
 }
 
-// ReleaseAll releases the locks of a member, and reports whether there were any.
-func (w *Window) ReleaseAll(cfg Config, member string) bool {
-	return w.releaseIf(cfg, func(s *span) bool { return s.heldBy(member) })
-}
-
-func (w *Window) releaseIf(cfg Config, matches func(*span) bool) (released bool) {
+func (w *Window) unlockIf(matches func(*span) bool, unlock func(*span)) (released bool) {
 	for i := range w.spans {
 		if s := &w.spans[i]; matches(s) {
-			w.release(cfg, s)
+			unlock(s)
 			released = true
 		}
 	}
@@ -148,8 +148,15 @@ func (w *Window) Withhold(cfg Config, member string, now time.Time, ranges []Del
 
 // Undo releases records that a member has acquired but was not sent. The delivery does not count.
 func (w *Window) Undo(member string, ranges []Delivered) {
-	w.takeBack(member, ranges, func(s *span) { s.status = status{deliveries: s.deliveries - 1, pause: s.pause} })
+	w.takeBack(member, ranges, (*span).undo)
 }
+
+// UndoAll is Undo for all locks of a member. It reports whether there were any.
+func (w *Window) UndoAll(member string) bool {
+	return w.unlockIf(func(s *span) bool { return s.heldBy(member) }, (*span).undo)
+}
+
+func (s *span) undo() { s.status = status{deliveries: s.deliveries - 1, pause: s.pause} }
 
 func (w *Window) takeBack(member string, ranges []Delivered, change func(*span)) {
 	for _, d := range ranges {
