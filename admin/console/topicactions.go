@@ -154,7 +154,9 @@ func (p *actionPage) emptyTopic(ctx context.Context, client kmsg.Requestor) erro
 			for _, result := range t.Partitions {
 				var message *string
 				if result.ErrorCode == kerr.PolicyViolation.Code {
-					message = new("A topic cannot be emptied if its cleanup.policy lacks delete, or if it is a mirror.")
+					message = new("A topic cannot be emptied if its cleanup.policy lacks delete, or if it is a mirror. " +
+						"To empty a compacted topic, set cleanup.policy=compact,delete together with retention.ms=-1 and retention.bytes=-1, " +
+						"or retention deletes its old keys. Restore the policy afterwards.")
 				}
 				results.add(p.Name, result.Partition, kafkaError(result.ErrorCode, message))
 			}

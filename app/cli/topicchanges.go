@@ -74,7 +74,7 @@ func topicsAlter(o *options) *cobra.Command {
 		set, unset []string
 	)
 	c := &cobra.Command{Use: "alter TOPIC...", Short: "Change topic configs or add partitions", Args: requireNames("topic"),
-		Example: "  kafka-gateway topics alter orders --set retention.bytes=10GiB --unset retention.ms\n" +
+		Example: "  kafka-gateway topics alter orders --set max.message.bytes=8MiB --unset compression.type\n" +
 			"  kafka-gateway topics alter orders --partitions 12",
 		SuggestFor: []string{"alter-config", "add-partitions"}}
 	alter := func(ctx context.Context, admin adminClient, args []string, dryRun bool) (result, error) {
@@ -197,7 +197,9 @@ func topicsTrim(o *options) *cobra.Command {
 func explainTrimError(err error, end kadm.ListedOffset) error {
 	switch {
 	case errors.Is(err, kerr.PolicyViolation):
-		return withMessage(err, "a topic that is only compacted keeps its records; cleanup.policy must have delete")
+		return withMessage(err, "a mirror or a topic that is only compacted keeps its records; to trim the latter, "+
+			"set cleanup.policy=compact,delete together with retention.ms=-1 and retention.bytes=-1, "+
+			"or retention deletes its old keys; restore the policy afterwards")
 	case errors.Is(err, kerr.OffsetOutOfRange) && end.Topic != "" && end.Err == nil:
 		return withMessage(err, fmt.Sprintf("not trimmed, since it ends at offset %d; -p names the partitions to trim, --before -1 is the end of each", end.Offset))
 	}

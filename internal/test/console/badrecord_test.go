@@ -194,7 +194,7 @@ func TestEmptyingATopic(t *testing.T) {
 		g.submit(t, "empty-topic?name=jobs", "confirm=jobs", http.StatusOK, "was emptied")
 		require.Equal(t, "3 3 3", g.starts(t, "jobs"))
 		g.submit(t, "create-topic", "topic=table&set.cleanup.policy=compact", http.StatusOK, "was created")
-		g.submit(t, "empty-topic?name=table", "confirm=table", http.StatusBadRequest, "cleanup.policy lacks delete")
+		g.submit(t, "empty-topic?name=table", "confirm=table", http.StatusBadRequest, "together with retention.ms=-1 and retention.bytes=-1")
 	}
 	t.Run("memory", func(t *testing.T) { test(t) })
 	iggytest.Each(t, func(t *testing.T, start iggytest.Start) { test(t, gatewaytest.Iggy(start(t).Address(), "emptied")) })
