@@ -26,7 +26,8 @@ func migrateSave(o *migrateOptions) *cobra.Command {
 			"file for each topic that has any, in the format of \"consume --json\". Run this after\n" +
 			"\"migrate promote\", once the source is back but closed to its clients. It only reads the\n" +
 			"source, and creates the topics of saved records that the target lacks. Empty the source\n" +
-			"only if it exits with 0.",
+			"only if it exits with 0. The output names the files that you must not append, such as\n" +
+			"those of compacted topics.",
 		Example: "  kafka-gateway migrate save lost --from primary:9092 --to replica:9092\n" +
 			"  kafka-gateway produce orders -f json -b replica:9092 < lost/orders.jsonl",
 		RunE: func(c *cobra.Command, args []string) error {

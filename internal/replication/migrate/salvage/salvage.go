@@ -82,7 +82,7 @@ func Save(ctx context.Context, p *pair.Pair, write Writer) (*Result, error) {
 		if err := s.topic(ctx, t); err != nil {
 			return nil, err
 		}
-		result.Topics = append(result.Topics, Topic{t.Name, s.records, s.makeAppendable(ctx, p, before, t)})
+		result.Topics = append(result.Topics, Topic{t.Name, s.records, s.detail(ctx, p, before, t)})
 	}
 	after, err := observer.Snapshot(ctx, p.ScopeOfOptions())
 	if err != nil {
@@ -168,14 +168,28 @@ func (s *saver) partition(ctx context.Context, p *observe.Partition) error {
 	return s.Source.ScanCommitted(ctx, cluster.Read{Ref: p.SourceRef(), Offset: from}, bounds.End, bounds, save)
 }
 
+// detail returns the Detail of the topic that was just saved. It either warns against appending the records, or prepares for that.
+func (s *saver) detail(ctx context.Context, p *pair.Pair, snapshot *observe.Snapshot, t *observe.Topic) string {
+	const overwrites = "its records would replace newer values on the target, and bring back deleted keys; repeat only the changes that still apply"
+	switch {
+	case s.records == 0:
+		return ""
+	case t.Name == assess.SchemasTopic: // its records would replace the versions that the target has added
+		return "do not append this file; before you empty the source, run schemas copy --source builtin with its connection flags, and the target's registry in --registry"
+	case !t.Target.Present() || !t.MayBeCompacted(): // a topic that the target lacks has no newer values
+		return s.makeAppendable(ctx, p, snapshot, t)
+	case t.SourceConfigs.Known():
+		return "do not append this file: the topic is compacted, so " + overwrites
+	}
+	return "do not append this file if the topic is compacted, which is unknown: " + overwrites
+}
+
 // makeAppendable creates a topic with saved records that a promoted target lacks, because its partitions and configs
 // are lost with the source. It adds no partitions, which would move the keys of running producers. It returns a Topic's Detail.
 func (s *saver) makeAppendable(ctx context.Context, p *pair.Pair, snapshot *observe.Snapshot, t *observe.Topic) string {
 	partitions := len(t.Partitions)
 	switch {
-	case s.records > 0 && t.Name == assess.SchemasTopic: // its records would replace the versions that the target has added
-		return "do not append this file; before you empty the source, run schemas copy --source builtin with its connection flags, and the target's registry in --registry"
-	case s.records == 0 || t.Target.Value.PartitionCount() >= partitions:
+	case t.Target.Value.PartitionCount() >= partitions:
 		return ""
 	case t.Target.Present():
 		return fmt.Sprintf("it had %d partitions; add them on the target, or produce with --partition-by-key", partitions)
