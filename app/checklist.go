@@ -25,8 +25,9 @@ import (
 // memory_budget and groups.memory_budget.
 const memoryFactor = 3
 
-// minProductionMemory is the least memory for which doctor suggests lower budgets.
-const minProductionMemory = 1 << 30
+// minProductionMemory is the least memory for which doctor suggests lower budgets. It is what a machine of 1 GiB
+// has left after its kernel and firmware have kept up to an eighth.
+const minProductionMemory = 896 << 20
 
 // checklist returns the findings for the checklist of docs/production.md, in its order. report has
 // the findings of doctor's other checks.

@@ -105,9 +105,10 @@ func TestMemoryRemedyNamesValuesThatPass(t *testing.T) {
 	t.Parallel()
 	c := DefaultConfig()
 	require.Contains(t, c.memoryRemedy(1<<30), "memory_budget to 256MiB and groups.memory_budget to 64MiB")
-	require.NotContains(t, c.memoryRemedy(1<<30-1), "memory_budget")
+	require.Contains(t, c.memoryRemedy(957<<20), "memory_budget to 256MiB and groups.memory_budget to 32MiB", "the MemTotal of a machine of 1 GiB")
+	require.NotContains(t, c.memoryRemedy(minProductionMemory-1), "memory_budget")
 	values := regexp.MustCompile(`\d+MiB`)
-	for available := uint64(1 << 30); available < 2304<<20; available += 99_999_999 {
+	for available := uint64(minProductionMemory); available < 2304<<20; available += 99_999_999 {
 		named := values.FindAllString(c.checkMemory(available, true).failures[0].Remedy, -1)
 		require.Len(t, named, 2)
 		l, err := load("", nil, map[string]string{"memory_budget": named[0], "groups.memory_budget": named[1]})
