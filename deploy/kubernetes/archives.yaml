@@ -6,6 +6,9 @@ metadata:
 spec:
   automountServiceAccountToken: false
   enableServiceLinks: false
+  # These two must be the chart's, or the pod may not start on the gateway's node.
+  tolerations: []
+  imagePullSecrets: []
   terminationGracePeriodSeconds: 1
   # On another node, this pod would keep the claim from the next backup. It must also run without a gateway.
   affinity:

@@ -19,6 +19,9 @@ spec:
           restartPolicy: Never
           automountServiceAccountToken: false
           enableServiceLinks: false
+          # These two must be the chart's, or the pod may not start on the gateway's node.
+          tolerations: []
+          imagePullSecrets: []
           affinity:
             # The store's socket works only on the gateway's node.
             podAffinity:

@@ -6,6 +6,9 @@ metadata:
 spec:
   automountServiceAccountToken: false
   enableServiceLinks: false
+  # These two must be the chart's, or the pod may not start on the gateway's node.
+  tolerations: []
+  imagePullSecrets: []
   terminationGracePeriodSeconds: 1
   # Keeps this pod and a gateway off each other's node, and so off a volume that attaches to one node.
   affinity:
