@@ -265,8 +265,10 @@ func describeACLs(ctx context.Context, admin adminClient) (aclRows, error) {
 	return rows, responseError(resp.ErrorCode, resp.ErrorMessage)
 }
 
-const aclFilterHelp = `An ACL matches if it fits every given flag. The pattern type "match" also finds the
-wildcard and prefixed ACLs that apply to a name.`
+const aclFilterHelp = `An ACL matches if it fits every given flag. By default, --topic orders matches both the
+literal ACLs of that topic and the prefixed ACLs for "orders"; the pattern types "literal"
+and "prefixed" select one kind. The pattern type "match" also finds the wildcard and
+prefixed ACLs that apply to a name.`
 
 var filterPatterns = []string{"any", "literal", "prefixed", "match"}
 

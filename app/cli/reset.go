@@ -90,7 +90,7 @@ func groupsReset(o *options) *cobra.Command {
 			"--to-latest, --to-offset, --to-time, --by-duration and --shift-by. Without --execute,\nthe command only shows its plan.",
 		Args: requireOneName("group"),
 		Example: "  kafka-gateway groups reset billing --by-duration 2h\n" +
-			"  kafka-gateway groups reset billing --topic orders:3 --shift-by 1 --execute",
+			"  kafka-gateway groups reset billing --topic orders:3 --to-offset 43 --execute",
 		SuggestFor: []string{"seek", "reset-offsets", "skip"},
 	}
 	c.RunE = o.runWithAdmin(func(ctx context.Context, admin adminClient, args []string) (result, error) {

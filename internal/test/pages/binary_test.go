@@ -49,6 +49,7 @@ func TestPagesMatchBinary(t *testing.T) {
 	t.Run("commands exist", func(t *testing.T) { checkCommandsExist(t, binary) })
 	t.Run("management examples run", func(t *testing.T) { checkManagementExamples(t, binary) })
 	t.Run("tasks print what they show", func(t *testing.T) { checkTasks(t, binary) })
+	t.Run("recipes keep the records", func(t *testing.T) { checkRecipes(t, binary) })
 	t.Run("backups restore", func(t *testing.T) { checkBackups(t, binary) })
 	t.Run("configurations are valid", func(t *testing.T) { checkConfigurations(t, binary) })
 }

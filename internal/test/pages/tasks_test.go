@@ -79,7 +79,8 @@ func checkTasks(t *testing.T, binary string) {
 		t.Run(name, func(t *testing.T) {
 			page, s := pagetest.Read(t, repository.Path("docs/tasks/"+name+".md")), terminal{t, binary, t.TempDir(), porttest.Address(t), porttest.Address(t)}
 			prepare(s, page)
-			pagetest.Page(strings.ReplaceAll(string(page), "127.0.0.1:8081", s.registry)).Follow(t, clientCommand, s.shell)
+			steps, _, _ := strings.Cut(string(page), "\n## Rename or copy a topic") // checkRecipes follows that section
+			pagetest.Page(strings.ReplaceAll(steps, "127.0.0.1:8081", s.registry)).Follow(t, clientCommand, s.shell)
 		})
 	}
 }
