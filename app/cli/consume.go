@@ -33,11 +33,16 @@ type consumer struct {
 	registry      registryFlags
 }
 
+const outputHelp = `%v prints a tombstone as an empty value; --json prints it as null.
+
+--group commits whatever a pipe has taken, even if the program behind the pipe never
+processes it, as with "| head". To take a number of records, use --num.`
+
 func consume(o *options) *cobra.Command {
 	cons := &consumer{options: o, format: `%v\n`}
 	c := &cobra.Command{
 		Use: "consume TOPIC...", Short: "Print the records of topics", Args: requireNames("topic"),
-		Long: "Print the records of topics, and wait for more until Ctrl-C, --num or :end stops it.\n\n" + offsetHelp + "\n\n" + formatHelp,
+		Long: "Print the records of topics, and wait for more until Ctrl-C, --num or :end stops it.\n\n" + offsetHelp + "\n\n" + formatHelp + "\n" + outputHelp,
 		Example: "  kafka-gateway consume orders -o :end\n" +
 			"  kafka-gateway consume orders -o -10 --json\n" +
 			"  kafka-gateway consume orders -o @-2h:@-1h\n" +

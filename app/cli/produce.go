@@ -125,7 +125,7 @@ func (p *producer) run(c *cobra.Command) error {
 		if r.Partition < unspecified || int(r.Partition) >= partitions {
 			return noSuchPartition(&r.Record)
 		}
-		return p.schemas.encode(r)
+		return p.schemas.encode(r, input)
 	})
 }
 

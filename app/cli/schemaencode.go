@@ -84,12 +84,30 @@ func (f *fieldEncoder) load(ctx context.Context, registry *schemas.Registry) (er
 	return nil
 }
 
-func (e *schemaEncoder) encode(r *inputRecord) error {
+func (e *schemaEncoder) encode(r *inputRecord, input *inputCheck) error {
 	if err := e.key.encode(&r.Record, &r.Key, r.keyDecodeInfo); err != nil {
 		return err
 	}
-	return e.value.encode(&r.Record, &r.Value, r.valueDecodeInfo)
+	if err := e.value.encode(&r.Record, &r.Value, r.valueDecodeInfo); err != nil {
+		return err
+	}
+	e.key.warnOfOtherSchema(r, r.keyDecodeInfo.schema, input)
+	e.value.warnOfOtherSchema(r, r.valueDecodeInfo.schema, input)
+	return nil
 }
+
+// warnOfOtherSchema warns if the field was decoded with another schema than it has been encoded with.
+// The same JSON can then mean something else, as when a timestamp has changed its unit. That is no
+// error, because a copy may be meant to convert the records, or go to a registry with other IDs.
+func (f *fieldEncoder) warnOfOtherSchema(r *inputRecord, source *schemas.Schema, input *inputCheck) {
+	if f.encoder == nil || source == nil || !f.encoder.Replaces(*source) {
+		return
+	}
+	input.warn(r, f.name+" schema", fmt.Sprintf("has a %s that was decoded with %v, and is encoded with schema %d, which can change its meaning; "+
+		"choose a version with --%[1]s-version, or %[4]s", f.name, source, f.encoder.ID(), copyRaw))
+}
+
+const copyRaw = "copy the bytes with consume and produce without --registry"
 
 // encode replaces the JSON in data, which is the record's key or value, with its serialized form. A
 // null stays null. If the input came from "consume --json", info tells how that command
@@ -97,7 +115,6 @@ func (e *schemaEncoder) encode(r *inputRecord) error {
 // original record. That is so if decoding was incomplete or failed, or if the field was decoded and
 // no schema is given to encode it again.
 func (f *fieldEncoder) encode(r *kgo.Record, data *[]byte, info decodeInfo) (err error) {
-	const copyRaw = "copy the bytes with consume and produce without --registry"
 	switch {
 	case info.warning != "":
 		return fmt.Errorf("the %s was not decoded in full (%s); %s, or remove %[1]s_warning to accept that", f.name, info.warning, copyRaw)

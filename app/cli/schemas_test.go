@@ -113,6 +113,31 @@ func TestRecordsWithSchemas(t *testing.T) {
 	require.Contains(t, notes, "the schema registry is unreachable")
 }
 
+func TestProduceWarnsOnceOfAnotherSchema(t *testing.T) {
+	t.Parallel()
+	addr, fake := gatewaytest.Start(t), schemastest.Registry(t)
+	fake.SeedSchema("times", 1, 101, sr.Schema{Schema: `{"type":"long","logicalType":"timestamp-millis"}`})
+	fake.SeedSchema("times", 2, 102, sr.Schema{Schema: `{"type":"long","logicalType":"timestamp-micros"}`})
+	latest, _ := fake.GetSchema("times", 2)
+	for _, c := range []struct{ fields, flags, want string }{
+		{`"value_schema":{"id":101,"type":"Avro"}`, "", "line 1 has a value that was decoded with Avro, schema 101, and is encoded with schema 102"},
+		{`"value_schema":{"id":101,"type":"Avro"}`, "--value-version 1", ""},
+		{`"value_schema":{"id":102,"type":"Avro"}`, "", ""},
+		{`"value_schema":{"guid":"` + latest.GUID + `","type":"Avro"}`, "", ""},
+		{`"value_schema":{"guid":"other","type":"Avro"}`, "", "schema other, and is encoded with schema 102"},
+		{`"key":"1","key_schema":{"id":101,"type":"Avro"}`, "--key-subject times", "choose a version with --key-version"},
+		{`"key":"1"`, "", ""},
+	} {
+		var out, notes strings.Builder
+		args := strings.Fields("produce copy --allow-auto-topic-creation -f json --value-subject times -b " + addr + " --registry " + fake.URL() + " " + c.flags)
+		input := strings.Repeat(`{"value":"1790000000000",`+c.fields+"}\n", 2)
+		require.NoError(t, cli.RunWithInput(t.Context(), args, nil, strings.NewReader(input), &out, &notes))
+		require.Equal(t, 2, strings.Count(out.String(), "Produced"), c.fields)
+		require.Equal(t, min(len(c.want), 1), strings.Count(notes.String(), "warning"), "%s: %s", c.fields, &notes)
+		require.Contains(t, notes.String(), c.want)
+	}
+}
+
 // A copy keeps each record's type and all of its fields, or stops.
 func TestCopyWithSchemas(t *testing.T) {
 	t.Parallel()

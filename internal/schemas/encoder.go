@@ -22,6 +22,7 @@ var ErrOtherType = errors.New("the type would change")
 // An Encoder converts JSON to the keys or values of one schema. It is not safe for concurrent use.
 type Encoder struct {
 	schema  Schema
+	guid    string // empty if the registry has no GUIDs
 	codec   codec.Codec
 	message string
 	byName  map[string]codec.EncodeFunc
@@ -50,7 +51,21 @@ func (r *Registry) Encoder(ctx context.Context, subject string, version int, mes
 		found, _ := s.Find(message) // the encoder has found it
 		message = string(found.FullName())
 	}
-	return &Encoder{Schema{ID: found.ID, Type: formatNames[c.format]}, c.Codec, message, map[string]codec.EncodeFunc{"": encode}}, nil
+	return &Encoder{
+		schema: Schema{ID: found.ID, Type: formatNames[c.format]}, guid: found.GUID,
+		codec: c.Codec, message: message, byName: map[string]codec.EncodeFunc{"": encode},
+	}, nil
+}
+
+// ID returns the ID of the encoder's schema.
+func (e *Encoder) ID() int { return e.schema.ID }
+
+// Replaces reports whether source has an ID or a GUID that is not known to be the encoder's.
+func (e *Encoder) Replaces(source Schema) bool {
+	if source.GUID != "" {
+		return !strings.EqualFold(source.GUID, e.guid)
+	}
+	return source.ID != 0 && source.ID != e.schema.ID
 }
 
 // Encode returns the key or value, with its prefix. It fails unless the text matches the schema.
