@@ -128,6 +128,8 @@ func TestInvalidSchemas(t *testing.T) {
 		strings.Repeat(" ", 1<<20+1):   "s.json is larger than 1048576 bytes",
 		`{"$ref": "urn:example:a"}`:    "refers to urn:example:a, but only local files are loaded",
 		`{"$schema": "urn:example:b"}`: "refers to urn:example:b, but only local files are loaded",
+		`{"required": ["a", "a"]}`:     "s.json is not a valid JSON Schema: at '/required'",
+		`{"examples": 1}`:              "s.json is not a valid JSON Schema: at '/examples'",
 	} {
 		_, err := compile(writeFile(t, "s.json", text))
 		require.ErrorContains(t, err, want)

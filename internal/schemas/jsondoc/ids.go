@@ -15,15 +15,18 @@ func normalizeIDs(doc any, location string) {
 		return // the library reports it
 	}
 	index := idIndex{referenced: map[string]bool{}}
-	index.visit(doc, idScope{base: base, keyword: "$id"})
+	index.visit(doc, idScope{base: base, applied: base, keyword: "$id"})
 	index.resolveUnderURNs()
 	index.shortenAnchors()
 	index.separateRepetitions()
 }
 
-// resolveUnderURNs makes an ID absolute if it is relative to a URN, and also the references to it. A URN
-// has no path, so the library resolves each of them to the URN itself.
+// resolveUnderURNs makes an ID or a reference absolute if it is relative to a URN. A URN has no path, so
+// the library resolves each of them to the URN itself.
 func (x *idIndex) resolveUnderURNs() {
+	for _, use := range x.misread {
+		use.schema[use.keyword] = use.id.String()
+	}
 	declared := map[string]bool{}
 	for _, d := range x.declared {
 		declared[d.id.String()] = true
@@ -77,7 +80,9 @@ func (x *idIndex) separateRepetitions() {
 type idIndex struct {
 	declared   []declaredID // in a fixed order, with the root's first
 	referenced map[string]bool
-	underURNs  []idUse // the IDs and references that are relative to a URN
+	// underURNs has the IDs and references that are relative to a URN in some draft. They are rewritten
+	// if they stay within the document. misread has the references that are so in the document's own draft.
+	underURNs, misread []idUse
 }
 
 // idUse is a keyword that declares an ID, or refers to one.
@@ -96,6 +101,10 @@ type declaredID struct {
 type idScope struct {
 	base    *url.URL
 	keyword string // draft 4 writes $id as id
+	// applied is the base that the library uses. Until draft 7, it ignores an ID that has a $ref
+	// beside it, and refHidesID is set.
+	applied    *url.URL
+	refHidesID bool
 	// nested is set below the root, and embedded inside a nested schema that has an ID.
 	nested, embedded bool
 }
@@ -110,6 +119,7 @@ func (x *idIndex) visit(value any, scope idScope) {
 		x.addReferences(value, scope) // until draft 7, a $ref ignores the ID beside it
 		scope = x.addID(value, scope)
 		x.addReferences(value, scope)
+		x.addMisread(value, scope.applied)
 		scope.nested = true
 		for _, keyword := range slices.Sorted(maps.Keys(value)) {
 			x.visitKeyword(keyword, value[keyword], scope)
@@ -139,6 +149,7 @@ func (x *idIndex) addID(schema map[string]any, scope idScope) idScope {
 		}
 		if !scope.nested || schema[keyword] != nil { // otherwise the library ignores $schema
 			scope.keyword = keyword
+			scope.refHidesID = strings.Contains(draft, "/draft-0")
 		}
 	}
 	text, _ := schema[scope.keyword].(string)
@@ -156,19 +167,40 @@ func (x *idIndex) addID(schema map[string]any, scope idScope) idScope {
 		}
 		scope.base = id
 		scope.embedded = scope.nested
+		if applied, err := scope.applied.Parse(text); err == nil && (!scope.refHidesID || schema["$ref"] == nil) {
+			scope.applied = applied
+		}
 	}
 	x.declared = append(x.declared, declaredID{idUse{*id, schema, scope.keyword}, anchor})
 	return scope
 }
 
 func (x *idIndex) noteIfUnderURN(use idUse, scope idScope) {
-	if scope.base.Opaque != "" && use.id.Opaque == "" && use.id.Scheme == scope.base.Scheme {
+	if isRelativeToURN(&use.id, scope.base) {
 		x.underURNs = append(x.underURNs, use)
 	}
 }
 
+func isRelativeToURN(resolved, base *url.URL) bool {
+	return base.Opaque != "" && resolved.Opaque == "" && resolved.Scheme == base.Scheme
+}
+
+var referenceKeywords = []string{"$ref", "$dynamicRef", "$recursiveRef"}
+
+func (x *idIndex) addMisread(schema map[string]any, base *url.URL) {
+	for _, keyword := range referenceKeywords {
+		text, ok := schema[keyword].(string)
+		if !ok {
+			continue
+		}
+		if target, err := base.Parse(text); err == nil && isRelativeToURN(target, base) {
+			x.misread = append(x.misread, idUse{*target, schema, keyword})
+		}
+	}
+}
+
 func (x *idIndex) addReferences(schema map[string]any, scope idScope) {
-	for _, keyword := range []string{"$ref", "$dynamicRef", "$recursiveRef"} {
+	for _, keyword := range referenceKeywords {
 		text, ok := schema[keyword].(string)
 		if !ok {
 			continue

@@ -60,3 +60,30 @@ func TestAReferenceToARepeatedIDIsRefused(t *testing.T) {
 		require.ErrorContains(t, err, "duplicate", text)
 	}
 }
+
+// files serves documents by their URLs.
+type files map[string]string
+
+func (f files) Load(url string) (any, error) { return Parse([]byte(f[url])) }
+
+func TestReferenceToAnotherDocumentNeverMeansTheRoot(t *testing.T) {
+	compile := func(text string) (*Schema, error) {
+		loader := files{"test:///d/schema": "{" + text + "}", "test:///d/s.json": `{"type":"string"}`, "https://example.com/s.json": `{"type":"string"}`}
+		return Compile("test:///d/schema", NewDocuments(loader, 64<<20), func(*jsonschema.Compiler) {})
+	}
+	const urn = `"$id":"urn:example:root",`
+	for _, text := range []string{urn + `"items":{"$ref":"s.json"}`, draft7 + urn + `"items":{"$ref":"s.json"}`, urn + `"$ref":"s.json"`} {
+		_, err := compile(text)
+		require.ErrorContains(t, err, "urn:///s.json", text)
+	}
+	for _, text := range []string{ // here, the URN is not the base
+		draft7 + urn + `"$ref":"#/definitions/a","definitions":{"a":{"items":{"$ref":"s.json"}}}`,
+		draft7 + `"items":{` + urn + `"$ref":"s.json"}`,
+		urn + `"items":{"$id":"https://example.com/item","$ref":"s.json"}`,
+	} {
+		s, err := compile(text)
+		require.NoError(t, err, text)
+		require.NoError(t, s.Validate(t.Context(), []any{"x"}), text)
+		require.Error(t, s.Validate(t.Context(), []any{true}), text)
+	}
+}

@@ -125,11 +125,29 @@ func oneLine(err error) string {
 
 const rootURL = "registry:///(schema)"
 
-// Load implements jsonschema.URLLoader. A reference is named as its $ref is written, and the URL
-// is that name resolved against some $id, so the longest name that ends the URL is the match.
-// Nothing is loaded from files or from the network.
+var errNoSuchReference = errors.New("the schema has no such reference, and none is downloaded; register that document, and list it as a reference")
+
+// Load implements jsonschema.URLLoader. Nothing is loaded from files or from the network.
 func (s *jsonSchema) Load(url string) (any, error) {
-	text, longest := "", 0
+	text, ok := s.document(url)
+	if !ok {
+		return nil, errNoSuchReference
+	}
+	doc, err := jsonschema.UnmarshalJSON(strings.NewReader(text))
+	if err != nil {
+		return nil, err
+	}
+	repairer{isMetaschema: func(url string) bool {
+		metaschema, ok := s.document(url)
+		return ok && metaschema != text // one that describes itself names no draft
+	}}.repairDocument(doc)
+	return doc, nil
+}
+
+// document returns the text at a URL. A reference is named as its $ref is written, and the URL
+// is that name resolved against some $id, so the longest name that ends the URL is the match.
+func (s *jsonSchema) document(url string) (text string, found bool) {
+	longest := 0
 	if url == rootURL {
 		text, longest = s.text, len(url)
 	}
@@ -139,8 +157,5 @@ func (s *jsonSchema) Load(url string) (any, error) {
 			text, longest = ref.Text, len(name)
 		}
 	}
-	if longest == 0 {
-		return nil, errors.New("the schema has no such reference")
-	}
-	return jsonschema.UnmarshalJSON(strings.NewReader(text))
+	return text, longest > 0
 }
