@@ -144,11 +144,22 @@ func (r *request) prefix() string {
 func (r *request) listSchemas(c *catalog.Catalog) (response, error) {
 	versions := r.listed(c.All(r.prefix()))
 	if r.flag("latestOnly") {
-		slices.Reverse(versions)
-		versions = slices.CompactFunc(versions, func(a, b *catalog.Version) bool { return a.Subject == b.Subject })
-		slices.Reverse(versions)
+		versions = latestOfEach(versions)
 	}
 	return page(r, versions), nil
+}
+
+// latestOfEach returns each subject's latest version, which is deleted only if all of its versions are.
+func latestOfEach(sorted []*catalog.Version) (latest []*catalog.Version) {
+	for _, v := range sorted {
+		switch last := len(latest) - 1; {
+		case last < 0 || latest[last].Subject != v.Subject:
+			latest = append(latest, v)
+		case !v.Deleted || latest[last].Deleted:
+			latest[last] = v
+		}
+	}
+	return latest
 }
 
 func (r *request) listSubjects(c *catalog.Catalog) (response, error) {
@@ -164,13 +175,17 @@ func (r *request) listVersions(c *catalog.Catalog) (response, error) {
 	return page(r, numbersOf(r.listed(slices.Values(versions)))), err
 }
 
-// addressed returns the version that the path names.
+// addressed returns the version that the path names. The latest is a deleted one only if the subject has
+// no other: Java's client asks with deleted=true when it resolves a reference without a version.
 func (r *request) addressed(c *catalog.Catalog, deleted bool) (*catalog.Version, error) {
 	number, err := r.version()
 	if err != nil {
 		return nil, err
 	}
-	return c.Version(r.subject, number, deleted)
+	if v, err := c.Version(r.subject, number, false); err == nil || !deleted {
+		return v, err
+	}
+	return c.Version(r.subject, number, true)
 }
 
 func (r *request) formattedVersion(c *catalog.Catalog) (*catalog.Version, error) {
