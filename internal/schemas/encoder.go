@@ -48,8 +48,7 @@ func (r *Registry) Encoder(ctx context.Context, subject string, version int, mes
 		return nil, err
 	}
 	if s, ok := c.Codec.(protobuf.Codec); ok && message != "" {
-		found, _ := s.Find(message) // the encoder has found it
-		message = string(found.FullName())
+		message, _ = s.FullName(message) // the encoder has found it
 	}
 	return &Encoder{
 		schema: Schema{ID: found.ID, Type: formatNames[c.format]}, guid: found.GUID,

@@ -36,11 +36,17 @@ type protobufTypes struct{ *dynamicpb.Types }
 
 // FindMessageByURL also finds the well-known types, which a schema need not import for an Any.
 func (t protobufTypes) FindMessageByURL(url string) (protoreflect.MessageType, error) {
-	found, err := t.Types.FindMessageByURL(url)
-	if err != nil && strings.HasPrefix(url[strings.LastIndexByte(url, '/')+1:], "google.") {
+	name := url[strings.LastIndexByte(url, '/')+1:]
+	found, err := t.FindMessageByName(protoreflect.FullName(escape(name)))
+	if err != nil && strings.HasPrefix(name, "google.") {
 		return protoregistry.GlobalTypes.FindMessageByURL(url)
 	}
 	return found, err
+}
+
+// FindExtensionByName takes the name as a record's JSON has it.
+func (t protobufTypes) FindExtensionByName(name protoreflect.FullName) (protoreflect.ExtensionType, error) {
+	return t.Types.FindExtensionByName(protoreflect.FullName(escape(string(name))))
 }
 
 // numbered returns the messages in the order that indexes refer to.
@@ -92,7 +98,7 @@ func (s Codec) Names(payload []byte) (names []string) {
 	indexes, _, _ := codec.Wire.DecodeIndex(payload, codec.MaxDepth) // invalid ones select nothing
 	for _, skipEntries := range []bool{s.hidesEntries, !s.hidesEntries} {
 		if m := s.at(indexes, skipEntries); m != nil {
-			names = append(names, string(m.FullName()))
+			names = append(names, restore(m.FullName()))
 		}
 	}
 	return slices.Compact(names)
@@ -100,12 +106,13 @@ func (s Codec) Names(payload []byte) (names []string) {
 
 // Decode implements codec.Codec.
 func (s Codec) Decode(payload []byte) (d codec.Decoded, err error) {
+	defer restoreError(&err)
 	defer recoverConversion(&err)
 	r, err := s.read(payload, decodingLimit)
 	if err != nil {
 		return d, err
 	}
-	d.Name = string(r.message.Descriptor().FullName())
+	d.Name = restore(r.message.Descriptor().FullName())
 	if r.err != nil {
 		return d, r.err
 	}
@@ -114,12 +121,15 @@ func (s Codec) Decode(payload []byte) (d codec.Decoded, err error) {
 		return d, err
 	}
 	d.Incomplete = cmp.Or(r.invalid, r.unprintable, r.unknown)
-	d.JSON, err = syntax.CompactJSON(text) // protojson adds spaces at random
+	restoreError(&d.Incomplete)
+	text, err = syntax.CompactJSON(text) // protojson adds spaces at random
+	d.JSON = restoreJSON(text)
 	return d, err
 }
 
 // Validate accepts unknown fields, which a correct producer passes on.
 func (s Codec) Validate(_ context.Context, payload []byte) (err error) {
+	defer restoreError(&err)
 	defer recoverConversion(&err)
 	r, err := s.read(payload, validationLimit)
 	if err != nil {
@@ -141,7 +151,7 @@ func recoverConversion(err *error) {
 
 // Encoder implements codec.Codec.
 func (s Codec) Encoder(name string) (codec.EncodeFunc, error) {
-	descriptor, err := s.Find(name)
+	descriptor, err := s.find(name)
 	if err != nil {
 		return nil, err
 	}
@@ -157,6 +167,7 @@ func (s Codec) Encoder(name string) (codec.EncodeFunc, error) {
 	prefix, err := codec.Wire.AppendEncode(nil, 0, indexes)
 	prefix = bytes.TrimPrefix(prefix, make([]byte, 5)) // the caller writes the ID
 	return func(dst, text []byte) (_ []byte, err error) {
+		defer restoreError(&err)
 		defer recoverConversion(&err)
 		message := dynamicpb.NewMessage(descriptor)
 		if err := (protojson.UnmarshalOptions{Resolver: s.types}).Unmarshal(text, message); err != nil {
@@ -167,8 +178,17 @@ func (s Codec) Encoder(name string) (codec.EncodeFunc, error) {
 	}, err
 }
 
-// Find returns a message of the file by its name, with or without the package.
-func (s Codec) Find(name string) (protoreflect.MessageDescriptor, error) {
+// FullName returns the full name of the message that Encoder selects for a name.
+func (s Codec) FullName(name string) (string, error) {
+	m, err := s.find(name)
+	if err != nil {
+		return "", err
+	}
+	return restore(m.FullName()), nil
+}
+
+// find returns a message of the file by its name, with or without the package.
+func (s Codec) find(name string) (protoreflect.MessageDescriptor, error) {
 	messages := s.file.Messages()
 	if messages.Len() == 0 {
 		return nil, errors.New("the schema has no message")
@@ -176,7 +196,7 @@ func (s Codec) Find(name string) (protoreflect.MessageDescriptor, error) {
 	if name == "" {
 		return messages.Get(0), nil
 	}
-	for _, full := range []string{name, string(s.file.Package()) + "." + name} {
+	for _, full := range []string{escape(name), string(s.file.Package()) + "." + name} {
 		if t, err := s.types.FindMessageByName(protoreflect.FullName(full)); err == nil && t.Descriptor().ParentFile() == s.file && !t.Descriptor().IsMapEntry() {
 			return t.Descriptor(), nil
 		}

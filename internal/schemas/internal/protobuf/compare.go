@@ -28,7 +28,7 @@ type protobufComparison struct {
 func (d *Definition) Reads(writer *Definition, work *compat.Budget) (found *compat.Conflict) {
 	r, w := d.file, writer.file
 	if r.Package() != w.Package() {
-		return compat.Conflictf("the package is %.100q for the reader and %.100q for the writer", r.Package(), w.Package())
+		return compat.Conflictf("the package is %.100q for the reader and %.100q for the writer", restore(r.Package()), restore(w.Package()))
 	}
 	c, known := protobufComparison{Budget: work}, map[protoreflect.FullName]protoreflect.MessageDescriptor{}
 	eachMessage(r.Messages(), func(m protoreflect.MessageDescriptor) { known[m.FullName()] = m })
@@ -36,9 +36,9 @@ func (d *Definition) Reads(writer *Definition, work *compat.Budget) (found *comp
 		switch reader := known[m.FullName()]; {
 		case found != nil:
 		case reader == nil:
-			found = compat.Conflictf("the reader lacks the message %.200s", m.FullName())
+			found = compat.Conflictf("the reader lacks the message %.200s", restore(m.FullName()))
 		default:
-			found = c.reads(reader, m).In(string(m.FullName()))
+			found = c.reads(reader, m).In(restore(m.FullName()))
 		}
 	})
 	return found
@@ -84,7 +84,7 @@ func (c *protobufComparison) readsField(r, w protoreflect.FieldDescriptor) *comp
 	case r.Message() == nil:
 		return nil
 	case r.Message().FullName() != w.Message().FullName() && !r.IsMap() && !w.IsMap():
-		return compat.Conflictf("its type is %.200s for the reader and %.200s for the writer", r.Message().FullName(), w.Message().FullName())
+		return compat.Conflictf("its type is %.200s for the reader and %.200s for the writer", restore(r.Message().FullName()), restore(w.Message().FullName()))
 	}
 	return c.reads(r.Message(), w.Message())
 }

@@ -30,7 +30,8 @@ type Definition struct {
 }
 
 // Define parses source code, or a descriptor in base64, for a registry.
-func Define(text string, references []syntax.Reference) (*Definition, error) {
+func Define(text string, references []syntax.Reference) (_ *Definition, err error) {
+	defer restoreError(&err)
 	if err := syntax.CheckNesting(text); err != nil {
 		return nil, err
 	}
@@ -60,6 +61,7 @@ func Define(text string, references []syntax.Reference) (*Definition, error) {
 		d, err := defineFromDescriptor(file, root.GetWeakDependency(), l.files, references)
 		if err == nil && d.Flaw == nil {
 			d.Flaw = checkOptionsDefined(text, references)
+			restoreError(&d.Flaw)
 		}
 		return d, err
 	}
@@ -72,6 +74,7 @@ func Define(text string, references []syntax.Reference) (*Definition, error) {
 			f.Options = nil
 		}
 	})
+	rename(root.ProtoReflect(), restore)
 	descriptor, err := proto.MarshalOptions{Deterministic: true}.Marshal(root)
 	parsed := syntax.Parsed{Text: text, Fingerprint: sha256.Sum256(descriptor), Flaw: flaw}
 	return &Definition{parsed, file, descriptor}, err
@@ -125,7 +128,7 @@ func printProtobuf(file protoreflect.FileDescriptor, weakImports []int32) (strin
 			replacements = append(replacements, "\nimport "+path, "\nimport weak "+path)
 		}
 	}
-	return strings.NewReplacer(replacements...).Replace(text), err
+	return strings.NewReplacer(replacements...).Replace(restore(text)), err
 }
 
 // messageOrder lists the messages that a record can have, with their positions.

@@ -24,6 +24,7 @@ type File struct {
 
 // Describe fails only for a syntax error, or at a limit. What cannot be resolved stays as it is written.
 func Describe(text string, references []syntax.Reference) (d File, err error) {
+	defer restoreError(&err)
 	if err := syntax.CheckNesting(text); err != nil {
 		return d, err
 	}
@@ -51,6 +52,7 @@ func Describe(text string, references []syntax.Reference) (d File, err error) {
 		file = compiled
 	}
 	file.Name, file.SourceCodeInfo = new("default"), nil
+	rename(file.ProtoReflect(), restore)
 
 	// A descriptor has custom options as unknown fields, which compilers order and split differently.
 	data, err := proto.MarshalOptions{AllowPartial: true, Deterministic: true}.Marshal(file)

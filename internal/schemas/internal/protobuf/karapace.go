@@ -23,7 +23,7 @@ type KarapaceReprint struct {
 }
 
 // karapaceHeader has no comment, and its first empty line after the package.
-var karapaceHeader = regexp.MustCompile(`^(?:syntax = "(proto[23])";\n)?(?:package [\w.]+;\n)?\n(?:import |option |message |enum |extend |service |//)`)
+var karapaceHeader = regexp.MustCompile(`^(?:syntax = "(proto[23])";\n)?(?:package [\w.-]+;\n)?\n(?:import |option |message |enum |extend |service |//)`)
 
 // Reprint relates the file, which was described from a text, to what Karapace stores.
 func (file File) Reprint(text string) KarapaceReprint {

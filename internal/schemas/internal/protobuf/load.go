@@ -29,7 +29,8 @@ const maxTokens = 500_000
 
 // NewCodec does not run a compiler. Registries accept and return what protoc refuses, such
 // as undefined options and explicit map entries, and none of that changes the encoding.
-func NewCodec(text string, references []syntax.Reference) (codec.Codec, error) {
+func NewCodec(text string, references []syntax.Reference) (_ codec.Codec, err error) {
+	defer restoreError(&err)
 	l := newProtobufLoader(text, references)
 	if err := l.load(rootFile); err != nil && len(l.missing) > 0 {
 		return nil, fmt.Errorf("the schema has no reference for the import %s: %w", strings.Join(l.missing, ", "), err)
@@ -119,6 +120,7 @@ func (l *protobufLoader) count(file *descriptorpb.FileDescriptorProto) error {
 // serializers register.
 func (l *protobufLoader) parse(s syntax.Reference) (*descriptorpb.FileDescriptorProto, error) {
 	if file := DecodeDescriptor(s.Text); file != nil {
+		rename(file.ProtoReflect(), escape)
 		return file, nil
 	}
 	parsed, err := parseProtobufSource(s)
@@ -146,12 +148,16 @@ func parseProtobufSource(s syntax.Reference) (parser.Result, error) {
 	if err := syntax.CheckTokens(s.Text, maxTokens); err != nil {
 		return nil, err
 	}
-	handler := reporter.NewHandler(nil)
-	tree, err := parser.Parse(s.Name, strings.NewReader(s.Text), handler)
+	tree, err := parser.Parse(s.Name, strings.NewReader(s.Text), reporter.NewHandler(nil))
+	if err != nil {
+		if escaped := escapeSource(s.Text); escaped != s.Text {
+			tree, err = parser.Parse(s.Name, strings.NewReader(escaped), reporter.NewHandler(nil))
+		}
+	}
 	if err != nil {
 		return nil, err
 	}
-	return parser.ResultFromAST(tree, false, handler)
+	return parser.ResultFromAST(tree, false, reporter.NewHandler(nil))
 }
 
 // resolve finds a field's type. The library would find a field that has the name of the type.
