@@ -77,6 +77,7 @@ func (p *producer) run(c *cobra.Command) error {
 	if err := p.schemas.load(c.Context(), c.Flags(), p.topic, p.options); err != nil {
 		return err
 	}
+	p.schemas.warnOfAmbiguity(c.ErrOrStderr())
 	if p.linesNeedJSON() {
 		read = withoutBlankLines(read)
 	}

@@ -2,6 +2,7 @@ package cli
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"strings"
@@ -86,7 +87,11 @@ func (d *schemaDecoder) decodeField(ctx context.Context, r *kgo.Record, name str
 		*data = decoded.JSON
 		if decoded.Incomplete != nil {
 			warning = decoded.Incomplete.Error()
-			d.warn(r, name+" is not printed in full", warning)
+			what := " is not printed in full"
+			if errors.Is(decoded.Incomplete, schemas.ErrAmbiguous) {
+				what = " may be misread"
+			}
+			d.warn(r, name+what, warning)
 		}
 		return &decoded.Schema, "", warning
 	}

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"slices"
 
 	"github.com/spf13/pflag"
@@ -82,6 +83,15 @@ func (f *fieldEncoder) load(ctx context.Context, registry *schemas.Registry) (er
 		return fmt.Errorf("--%s-subject %s: %w", f.name, f.subject, err)
 	}
 	return nil
+}
+
+// warnOfAmbiguity warns of each schema that libraries encode differently.
+func (e *schemaEncoder) warnOfAmbiguity(notes io.Writer) {
+	for _, f := range []*fieldEncoder{&e.key, &e.value} {
+		if f.encoder != nil {
+			warnOfSubject(notes, f.subject, f.encoder.Warning())
+		}
+	}
 }
 
 func (e *schemaEncoder) encode(r *inputRecord, input *inputCheck) error {

@@ -113,10 +113,19 @@ func (s *schemaCommands) create() *cobra.Command {
 		if written.Distance(schemas.ContentOf(v.Type, v.Text)) > 0 {
 			fmt.Fprintf(c.ErrOrStderr(), "kafka-gateway: warning: the text of ID %d differs from this file, as when the subject is read-only or an older version has the same meaning; see \"schemas get --id %[1]d\"\n", v.ID)
 		}
+		warning, _ := registry.Warning(ctx, v) // a user may register without the permission to read
+		warnOfSubject(c.ErrOrStderr(), v.Subject, warning)
 		warnOfOlderVersion(ctx, c.ErrOrStderr(), registry, v)
 		return rowsOfVersions(v), nil
 	})
 	return c
+}
+
+// warnOfSubject prints a warning about a subject's schema, unless it is empty.
+func warnOfSubject(notes io.Writer, subject, warning string) {
+	if warning != "" {
+		fmt.Fprintf(notes, "kafka-gateway: warning: subject %s: %s\n", Printable(subject), Printable(warning))
+	}
 }
 
 // warnOfOlderVersion tells an author who wants to return to an earlier schema that nothing has changed.
@@ -178,10 +187,16 @@ func (s *schemaCommands) check() *cobra.Command {
 		if err != nil {
 			return nil, err
 		}
-		switch conflicts, err := registry.Conflicts(ctx, v); {
-		case err != nil:
+		conflicts, err := registry.Conflicts(ctx, v)
+		if err != nil {
 			return nil, err
-		case conflicts != nil:
+		}
+		warning, err := registry.Warning(ctx, v)
+		if err != nil {
+			warning = fmt.Sprintf("the versions of the referenced types could not be checked: %v", err)
+		}
+		warnOfSubject(c.ErrOrStderr(), v.Subject, warning)
+		if conflicts != nil {
 			return schemaVerdict{Conflicts: conflicts}, fmt.Errorf("the schema is not compatible with subject %s", v.Subject)
 		}
 		_, live, err := registry.Numbers(ctx, v.Subject)

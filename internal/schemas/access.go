@@ -42,7 +42,7 @@ func (r *Registry) CheckTopic(ctx context.Context, from Origin, data, header []b
 func (r *Registry) checkTopic(ctx context.Context, from Origin, topic string, id schemaID) error {
 	id.subjects = topic + "-key" + subjectSeparator + topic + "-value"
 	member, err := r.members.get(ctx, from, id)
-	if errors.Is(err, errNotInSubject) || errors.Is(err, errNoSuchSchema) || member.context != "" { // there, the ID names another schema
+	if errors.Is(err, errNotInSubject) || errors.Is(err, errNoSuchSchema) || err == nil && member.listing.context != "" { // there, the ID names another schema
 		return ErrOtherTopic
 	}
 	return err

@@ -184,6 +184,13 @@ func (c *cache) finish(from Origin, id schemaID, e *entry, loaded compiled, err 
 	}
 }
 
+// forget makes the next caller load an entry again.
+func (c *cache) forget(id schemaID) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.entries.Remove(id)
+}
+
 // resize sets the size of a schema that has grown since it was loaded.
 func (c *cache) resize(id schemaID, size int) {
 	c.mu.Lock()

@@ -1,6 +1,7 @@
 package schemas
 
 import (
+	"cmp"
 	"encoding/base64"
 	"errors"
 	"fmt"
@@ -33,6 +34,21 @@ type Definition struct {
 	avro     *avro.Definition
 	protobuf *protobuf.Definition
 	json     *jsonschema.Definition
+	// nearest is set if avro is Java's reading, and the nearest one is valid too.
+	nearest *avro.Definition
+}
+
+// Parse parses the schema in the readings that count for its compatibility.
+func (r Readings) Parse() (*Definition, error) {
+	references, other := r.References()
+	d, err := Parse(r.root.Type, r.root.Schema, references)
+	if err != nil || other == nil {
+		return d, err
+	}
+	if nearest, err := Parse(r.root.Type, r.root.Schema, other); err == nil {
+		d.nearest = nearest.avro
+	}
+	return d, nil
 }
 
 // Parse parses a schema. references has all that it needs, as a [Resolver] returns it.
@@ -99,7 +115,7 @@ func (d *Definition) Reads(writer *Definition) error {
 	case d.Type != writer.Type:
 		found = compat.Conflictf("the reader is %s and the writer is %s", formatNames[d.Type], formatNames[writer.Type])
 	case d.Type == sr.TypeAvro:
-		found = d.avro.Reads(writer.avro, work)
+		found = d.readsAvro(writer, work)
 	case d.Type == sr.TypeProtobuf:
 		found = d.protobuf.Reads(writer.protobuf, work)
 	default:
@@ -110,6 +126,22 @@ func (d *Definition) Reads(writer *Definition) error {
 	}
 	if found != nil {
 		return found
+	}
+	return nil
+}
+
+// readsAvro compares Java's readings, and then the nearest ones. It does not compare one with the other,
+// because a schema's own two readings need not be compatible.
+func (d *Definition) readsAvro(writer *Definition, work *compat.Budget) *compat.Conflict {
+	found := d.avro.Reads(writer.avro, work)
+	if d.nearest == nil && writer.nearest == nil {
+		return found
+	}
+	if found != nil {
+		return compat.Conflictf("%v, with the versions of referenced types that Java uses", found)
+	}
+	if found := cmp.Or(d.nearest, d.avro).Reads(cmp.Or(writer.nearest, writer.avro), work); found != nil {
+		return compat.Conflictf("%v, with the versions of the most direct references", found)
 	}
 	return nil
 }

@@ -21,11 +21,12 @@ var ErrOtherType = errors.New("the type would change")
 
 // An Encoder converts JSON to the keys or values of one schema. It is not safe for concurrent use.
 type Encoder struct {
-	schema  Schema
-	guid    string // empty if the registry has no GUIDs
-	codec   codec.Codec
-	message string
-	byName  map[string]codec.EncodeFunc
+	schema   Schema
+	guid     string // empty if the registry has no GUIDs
+	codec    codec.Codec
+	message  string
+	byName   map[string]codec.EncodeFunc
+	readings Readings
 }
 
 // Encoder returns the encoder for a version of a subject. message names a message of a Protobuf
@@ -36,7 +37,7 @@ func (r *Registry) Encoder(ctx context.Context, subject string, version int, mes
 		return nil, explain(err)
 	}
 	schemaContext, _ := splitContext(found.Subject)
-	c, err := r.compile(ctx, found.Schema, schemaContext)
+	c, readings, err := r.compile(ctx, found.Schema, schemaContext)
 	if err != nil {
 		return nil, err
 	}
@@ -52,12 +53,15 @@ func (r *Registry) Encoder(ctx context.Context, subject string, version int, mes
 	}
 	return &Encoder{
 		schema: Schema{ID: found.ID, Type: formatNames[c.format]}, guid: found.GUID,
-		codec: c.Codec, message: message, byName: map[string]codec.EncodeFunc{"": encode},
+		codec: c.Codec, message: message, byName: map[string]codec.EncodeFunc{"": encode}, readings: readings,
 	}, nil
 }
 
 // ID returns the ID of the encoder's schema.
 func (e *Encoder) ID() int { return e.schema.ID }
+
+// Warning is [Readings.Warning] for the encoder's schema.
+func (e *Encoder) Warning() string { return e.readings.Warning() }
 
 // Replaces reports whether source has an ID or a GUID that is not known to be the encoder's.
 func (e *Encoder) Replaces(source Schema) bool {

@@ -195,6 +195,16 @@ func (r *Registry) Conflicts(ctx context.Context, v Version) ([]string, error) {
 	return result.Messages, explainFully(err)
 }
 
+// Warning is [Readings.Warning] for v's schema, which need not be registered.
+func (r *Registry) Warning(ctx context.Context, v Version) (string, error) {
+	if v.Type != sr.TypeAvro {
+		return "", nil
+	}
+	schemaContext, _ := splitContext(v.Subject)
+	readings, err := r.resolver(ctx).Readings(withContext(v.schema(), schemaContext))
+	return readings.Warning(), err
+}
+
 // Obstacle returns why a subject with this latest version may refuse even a compatible schema, or "".
 func (r *Registry) Obstacle(ctx context.Context, latest Version) (string, error) {
 	settings, err := r.settings(ctx, "")

@@ -27,6 +27,11 @@ type Resolver func(sr.SchemaReference) (sr.Schema, error)
 // Nearest prefers a schema's own references to those of its references, and so on. Among equally
 // near ones it takes the highest version, so their order never counts. The nearest come last.
 func (r Resolver) Nearest(root sr.Schema) ([]Reference, error) {
+	c := r.nearest(root)
+	return c.found, c.err
+}
+
+func (r Resolver) nearest(root sr.Schema) *collection {
 	c := newCollection(r, root)
 	for level := slices.Clone(root.References); len(level) > 0; {
 		slices.SortFunc(level, func(a, b sr.SchemaReference) int {
@@ -42,27 +47,41 @@ func (r Resolver) Nearest(root sr.Schema) ([]Reference, error) {
 		level = next
 	}
 	slices.Reverse(c.found)
+	return c
+}
+
+// FirstListed takes the first version that a depth-first search meets, as Confluent's Java client and
+// release 0.7.0 do. It is for stored schemas that are not valid with the nearest ones.
+func (r Resolver) FirstListed(root sr.Schema) ([]Reference, error) {
+	c := r.firstListed(root)
 	return c.found, c.err
 }
 
-// FirstListed takes the first version that a depth-first search meets, as release 0.7.0 did. It is
-// for stored schemas that are not valid with the nearest ones.
-func (r Resolver) FirstListed(root sr.Schema) ([]Reference, error) {
+func (r Resolver) firstListed(root sr.Schema) *collection {
 	c := newCollection(r, root)
 	c.descend(root)
-	return c.found, c.err
+	return c
+}
+
+// lastListed takes the last version that a depth-first search leaves, as Confluent's Python client does.
+func (r Resolver) lastListed(root sr.Schema) *collection {
+	c := newCollection(r, root)
+	c.descendBackward(root, map[sr.SchemaReference]bool{})
+	slices.Reverse(c.found)
+	return c
 }
 
 type collection struct {
 	resolve Resolver
-	seen    map[string]bool
+	chosen  map[string]sr.SchemaReference // by name
+	mixed   bool                          // a name stands for several versions
 	found   []Reference
 	bytes   int
 	err     error
 }
 
 func newCollection(resolve Resolver, root sr.Schema) *collection {
-	c := &collection{resolve: resolve, seen: map[string]bool{}}
+	c := &collection{resolve: resolve, chosen: map[string]sr.SchemaReference{}}
 	c.count(root)
 	return c
 }
@@ -76,11 +95,15 @@ func (c *collection) count(s sr.Schema) {
 
 // fetch returns false for a name that it has seen, and after an error.
 func (c *collection) fetch(ref sr.SchemaReference) (s sr.Schema, ok bool) {
-	if c.err != nil || c.seen[ref.Name] {
+	earlier, seen := c.chosen[ref.Name]
+	if seen && earlier != ref {
+		c.mixed = true
+	}
+	if seen || c.err != nil {
 		return s, false
 	}
-	c.seen[ref.Name] = true
-	if len(c.seen) > syntax.MaxReferences {
+	c.chosen[ref.Name] = ref
+	if len(c.chosen) > syntax.MaxReferences {
 		c.err = ErrManyReferences
 		return s, false
 	}
@@ -96,4 +119,31 @@ func (c *collection) descend(from sr.Schema) {
 			c.found = append(c.found, Reference{Name: ref.Name, Text: s.Schema})
 		}
 	}
+}
+
+// descendBackward meets the references in the reverse of Python's order. Unlike Java, Python also follows
+// the references of the versions that it does not use. passed has those versions, up to a limit.
+func (c *collection) descendBackward(from sr.Schema, passed map[sr.SchemaReference]bool) {
+	for _, ref := range slices.Backward(from.References) {
+		s, ok := c.fetch(ref)
+		switch {
+		case ok:
+			c.found = append(c.found, Reference{Name: ref.Name, Text: s.Schema})
+		case c.err != nil, c.chosen[ref.Name] == ref, passed[ref], len(passed) == syntax.MaxReferences:
+			continue
+		default:
+			passed[ref] = true
+			s, c.err = c.resolve(ref)
+		}
+		c.descendBackward(s, passed)
+	}
+}
+
+// describe returns the version that was chosen for a name.
+func (c *collection) describe(name string) string {
+	ref, ok := c.chosen[name]
+	if !ok {
+		return "no version"
+	}
+	return fmt.Sprintf("version %d of subject %.200s", ref.Version, ref.Subject)
 }

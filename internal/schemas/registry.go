@@ -72,7 +72,7 @@ func Open(s Settings) (*Registry, error) {
 	if err != nil {
 		return nil, &SettingError{"url", err}
 	}
-	r.cache, r.members = newCache(r.load, s.Wait, maxCachedSchemas), newCache(r.checkMember, s.Wait, maxCachedMembers)
+	r.cache, r.members = newCache(r.load, s.Wait, maxCachedSchemas), newCache(r.loadMember, s.Wait, maxCachedMembers)
 	return r, nil
 }
 
@@ -90,8 +90,8 @@ type compiled struct {
 	size   int // of the codec, in bytes
 	// prepare must be called before a cached schema validates.
 	prepare func()
-	// context is set instead of the other fields if an alias has led to another schema context.
-	context string
+	// listing is set instead of the other fields in the entries of Registry.members.
+	listing *listing
 }
 
 func (r *Registry) load(ctx context.Context, id schemaID) (compiled, error) {
@@ -99,7 +99,7 @@ func (r *Registry) load(ctx context.Context, id schemaID) (compiled, error) {
 	if err != nil {
 		return compiled{}, err
 	}
-	c, err := r.compile(ctx, schema, id.context)
+	c, _, err := r.compile(ctx, schema, id.context)
 	c.prepare = func() {}
 	if lazy, ok := c.Codec.(codec.Lazy); ok {
 		c.prepare = sync.OnceFunc(func() {
@@ -132,28 +132,42 @@ func (r *Registry) schema(ctx context.Context, id schemaID) (_ sr.Schema, err er
 	return sr.Schema{}, explain(err)
 }
 
-func (r *Registry) compile(ctx context.Context, schema sr.Schema, schemaContext string) (compiled, error) {
+func (r *Registry) compile(ctx context.Context, schema sr.Schema, schemaContext string) (c compiled, _ Readings, _ error) {
 	resolver := r.resolver(ctx)
 	schema = withContext(schema, schemaContext)
-	references, err := resolver.Nearest(schema)
+	readings, err := resolver.Readings(schema)
 	if err != nil {
-		return compiled{}, err
+		return c, readings, err
 	}
-	if c, err := r.compileWith(ctx, schema, references); err == nil {
-		return c, nil
+	err = r.parsing.Do(ctx, readings.SourceSize(), func() (err error) {
+		c, err = compileReadings(readings)
+		return err
+	})
+	if err == nil {
+		return c, readings, nil
 	}
-	if references, err = resolver.FirstListed(schema); err != nil {
-		return compiled{}, err
+	references, err := resolver.FirstListed(schema)
+	if err != nil {
+		return c, readings, err
 	}
-	return r.compileWith(ctx, schema, references)
-}
-
-func (r *Registry) compileWith(ctx context.Context, schema sr.Schema, references []Reference) (c compiled, err error) {
 	err = r.parsing.Do(ctx, SourceSize(schema.Schema, references), func() (err error) {
 		c, err = newCompiled(schema, references)
 		return err
 	})
-	return c, err
+	return c, readings, err
+}
+
+func compileReadings(readings Readings) (compiled, error) {
+	references, other := readings.References()
+	c, err := newCompiled(readings.root, references)
+	if err != nil || other == nil {
+		return c, err
+	}
+	if nearest, err := newCompiled(readings.root, other); err == nil { // it need not be valid
+		c.Codec = eitherCodec{c.Codec, nearest.Codec}
+		c.size = c.Size()
+	}
+	return c, nil
 }
 
 func newCompiled(schema sr.Schema, references []Reference) (c compiled, err error) {
@@ -173,15 +187,21 @@ func newCompiled(schema sr.Schema, references []Reference) (c compiled, err erro
 	return c, nil
 }
 
+// resolver fetches each version once, however many readings have it.
 func (r *Registry) resolver(ctx context.Context) Resolver {
+	fetched := map[sr.SchemaReference]sr.Schema{}
 	return func(ref sr.SchemaReference) (sr.Schema, error) {
+		if s, ok := fetched[ref]; ok {
+			return s, nil
+		}
 		// Old records still need the versions that have been soft-deleted.
 		found, err := r.client.SchemaByVersion(sr.WithParams(ctx, sr.ShowDeleted), ref.Subject, ref.Version)
 		if err != nil {
 			return sr.Schema{}, fmt.Errorf("reference %.100q: %w", ref.Name, explain(err))
 		}
 		own, _ := splitContext(ref.Subject)
-		return withContext(found.Schema, own), nil
+		fetched[ref] = withContext(found.Schema, own)
+		return fetched[ref], nil
 	}
 }
 

@@ -80,7 +80,7 @@ func (id schemaID) String() string {
 type Decoded struct {
 	JSON   []byte // valid UTF-8, on one line
 	Schema Schema
-	// Incomplete describes a field that JSON lacks or has altered. It is nil if there is none.
+	// Incomplete describes a field that JSON lacks or has altered, or is ErrAmbiguous. It is nil otherwise.
 	Incomplete error
 	// Times are the first of the numbers that have one of Avro's logical types for time, in order.
 	Times []Time

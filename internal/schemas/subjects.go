@@ -5,6 +5,8 @@ import (
 	"errors"
 	"slices"
 	"strings"
+	"sync/atomic"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/sr"
 )
@@ -38,31 +40,75 @@ const subjectSeparator = "\x00"
 
 var errNotInSubject = refusal{errors.New("not a version of the subject")}
 
+// maxLag is how long one server of a registry may lack a schema that another has listed.
+const maxLag = time.Minute
+
+// A listing is a registry's statement that a schema belongs to a subject.
+type listing struct {
+	at time.Time
+	// context is set if an alias has led to another schema context.
+	context string
+	// served is set once the schema itself has been loaded.
+	served atomic.Bool
+}
+
+func (l *listing) noteServed() {
+	if !l.served.Load() { // every record gets here, and a write would make processors contend
+		l.served.Store(true)
+	}
+}
+
+// mayLag reports whether a 404 for the schema suggests a server that lags, and not a deletion.
+func (l *listing) mayLag() bool { return !l.served.Load() && time.Since(l.at) < maxLag }
+
+// listedSchema returns a schema that the entry member of r.members has listed.
+//
+// A listing outlasts the compiled schema, so the registry may since have deleted the schema permanently.
+// That must reject the record: a retriable error would hold up the producer's valid records behind it.
+// But the same 404 comes from a server that has not yet learned of a new schema, and then a retry helps.
+func (r *Registry) listedSchema(ctx context.Context, from Origin, member schemaID, listed *listing) (compiled, error) {
+	c, err := r.cache.get(ctx, from, schemaID{number: member.number, guid: member.guid, context: listed.context})
+	switch {
+	case err == nil:
+		listed.noteServed()
+	case errors.Is(err, errNoSuchSchema) && listed.mayLag():
+		err = errors.New(err.Error()) // no longer a refusal
+	case errors.Is(err, errNoSuchSchema):
+		r.members.forget(member)
+	}
+	return c, err
+}
+
+func (r *Registry) loadMember(ctx context.Context, id schemaID) (compiled, error) {
+	schemaContext, err := r.checkMember(ctx, id)
+	return compiled{listing: &listing{at: time.Now(), context: schemaContext}}, err
+}
+
 // checkMember fails unless the schema is a version of one of the subjects, or of the subject for
 // which one is an alias. It also accepts soft-deleted versions: running producers still use them,
-// and consumers can still read them.
-func (r *Registry) checkMember(ctx context.Context, id schemaID) (compiled, error) {
+// and consumers can still read them. It returns the schema context to which an alias has led, or "".
+func (r *Registry) checkMember(ctx context.Context, id schemaID) (string, error) {
 	ctx, subjects := sr.WithParams(ctx, sr.ShowDeleted), strings.Split(id.subjects, subjectSeparator)
 	if id.guid != "" {
-		return compiled{}, r.checkGUID(ctx, id.guid, subjects)
+		return "", r.checkGUID(ctx, id.guid, subjects)
 	}
 	if err := r.checkID(ctx, id.number, subjects); !errors.Is(err, errNotInSubject) {
-		return compiled{}, err
+		return "", err
 	}
 	for _, subject := range subjects {
 		alias, err := r.alias(ctx, subject)
 		if err != nil {
-			return compiled{}, err
+			return "", err
 		}
 		if alias == "" {
 			continue
 		}
 		schemaContext, name := splitContext(alias)
 		if err := r.checkID(inContext(ctx, schemaContext), id.number, []string{name}); !errors.Is(err, errNotInSubject) {
-			return compiled{context: schemaContext}, err
+			return schemaContext, err
 		}
 	}
-	return compiled{}, errNotInSubject
+	return "", errNotInSubject
 }
 
 // checkID ignores the contexts of the listed subjects, because an ID belongs to one context.

@@ -76,16 +76,13 @@ func (r *Registry) Validator(ctx context.Context, from Origin, strategies []Stra
 	if len(subjects) == 0 {
 		return Validator{}, fmt.Errorf("%v has no record name or title, from which its subject is derived", id)
 	}
-	c, err := r.members.get(ctx, from, schemaID{number: id.number, guid: id.guid, subjects: strings.Join(subjects, subjectSeparator)})
+	member := schemaID{number: id.number, guid: id.guid, subjects: strings.Join(subjects, subjectSeparator)}
+	c, err := r.members.get(ctx, from, member)
 	if errors.Is(err, errNotInSubject) || errors.Is(err, errNoSuchSchema) {
 		return Validator{}, fmt.Errorf("%v is not a version of subject %s", id, strings.Join(subjects, " or "))
 	}
-	id.context = c.context
 	if err == nil {
-		c, err = r.cache.get(ctx, from, id)
-		if errors.Is(err, errNoSuchSchema) { // another server has just listed it
-			err = errors.New(err.Error())
-		}
+		c, err = r.listedSchema(ctx, from, member, c.listing)
 	}
 	if err != nil {
 		return Validator{}, lookupError(id, err)

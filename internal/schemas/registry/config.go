@@ -18,6 +18,7 @@
 //     code or a descriptor. Types, options, services and the order of messages count.
 //   - JSON Schema ignores layout, the notation of numbers and the order of keys. Every value counts.
 //   - A reference may name another version of its subject that has the same meaning.
+//   - The order of references counts only if it changes how Java or Python encodes an Avro schema.
 //
 // # Limits of schemas and records
 //
@@ -38,7 +39,7 @@
 //   - An imported ID above two billion does not raise the next ID.
 //   - Schemas in other contexts are not served.
 //   - If references lead to several versions of one file, the most direct reference counts, and then
-//     the highest version.
+//     the highest version. For Avro, Java's choice counts too; see [schemas.Readings].
 //   - A comparison of two schemas may take 2 million steps, and evaluate 16 MiB of compiled patterns of each.
 //   - During a storage outage, the last known users and ACLs apply.
 package registry

@@ -12,7 +12,7 @@ import (
 
 // Define parses a schema with its references, which may be soft-deleted.
 func (c *Catalog) Define(s Schema) (*schemas.Definition, error) {
-	references, err := c.resolver(s).Nearest(s.plain())
+	readings, err := c.resolver(s).Readings(s.plain())
 	switch {
 	case errors.Is(err, schemas.ErrLargeSchema):
 		return nil, Errorf(TooLarge, "The schema and its references exceed %d MiB.", schemas.MaxBytes>>20)
@@ -21,7 +21,7 @@ func (c *Catalog) Define(s Schema) (*schemas.Definition, error) {
 	case err != nil:
 		return nil, err
 	}
-	d, flaw := schemas.Parse(s.Type, s.Text, references)
+	d, flaw := readings.Parse()
 	if flaw == nil {
 		return d, nil
 	}
@@ -49,8 +49,16 @@ func (c *Catalog) SourceSize(s Schema) int {
 	if len(s.References) == 0 {
 		return len(s.Text)
 	}
-	references, _ := c.resolver(s).Nearest(s.plain()) // Define reports the errors
-	return schemas.SourceSize(s.Text, references)
+	return c.readings(s).SourceSize()
+}
+
+// Warning is [schemas.Readings.Warning] for a schema.
+func (c *Catalog) Warning(s Schema) string { return c.readings(s).Warning() }
+
+// readings may lack some references. Define reports those errors.
+func (c *Catalog) readings(s Schema) schemas.Readings {
+	readings, _ := c.resolver(s).Readings(s.plain())
+	return readings
 }
 
 // Serialized returns a stored Protobuf schema as a descriptor in base64, even if it is not valid.

@@ -18,9 +18,10 @@ import (
 // candidate is the schema of a request. It is parsed only if its text is not known.
 type candidate struct {
 	Schema
-	define   func() (*schemas.Definition, error)
-	identify func() *schemas.Identity
-	outline  schemas.Outline
+	define    func() (*schemas.Definition, error)
+	identify  func() *schemas.Identity
+	ambiguity func() schemas.Ambiguity
+	outline   schemas.Outline
 }
 
 // candidate checks the schema of a request, and pins its references to versions.
@@ -49,10 +50,11 @@ func (c *Catalog) candidate(s Schema) (candidate, error) {
 		s.References[i].Subject, s.References[i].Version = v.Subject, v.Version
 	}
 	return candidate{
-		Schema:   s,
-		define:   sync.OnceValues(func() (*schemas.Definition, error) { return c.Define(s) }),
-		identify: sync.OnceValue(func() *schemas.Identity { return c.identify(s) }),
-		outline:  schemas.OutlineOf(s.Type, s.Text),
+		Schema:    s,
+		define:    sync.OnceValues(func() (*schemas.Definition, error) { return c.Define(s) }),
+		identify:  sync.OnceValue(func() *schemas.Identity { return c.identify(s) }),
+		ambiguity: sync.OnceValue(func() schemas.Ambiguity { return c.readings(s).Ambiguity() }),
+		outline:   schemas.OutlineOf(s.Type, s.Text),
 	}, nil
 }
 
@@ -86,6 +88,25 @@ func (s candidate) similar(among iter.Seq[*Version]) (similar []*Version) {
 	return similar
 }
 
+// encodedAlike leaves out the similar versions whose references would give the schema other encodings.
+// Their order does that if an Avro schema reaches several versions of one type.
+func (c *Catalog) encodedAlike(ctx context.Context, s candidate, among []*Version) []*Version {
+	if s.Type != sr.TypeAvro || len(s.References) == 0 {
+		return among
+	}
+	known := map[string]bool{} // many subjects can have the same references
+	return slices.DeleteFunc(slices.Clone(among), func(v *Version) bool {
+		if slices.Equal(v.References, s.References) {
+			return false
+		}
+		key := fmt.Sprintf("%#v", v.References)
+		if _, ok := known[key]; !ok && ctx.Err() == nil {
+			known[key] = c.readings(Schema{Type: s.Type, Text: s.Text, References: v.References}).Ambiguity() == s.ambiguity()
+		}
+		return !known[key]
+	})
+}
+
 // withSameText returns the first version with the schema's text, or else with the text that would be stored.
 func (s candidate) withSameText(among []*Version) *Version {
 	for _, v := range among {
@@ -105,6 +126,7 @@ func (s candidate) withSameText(among []*Version) *Version {
 func (c *Catalog) withSameContent(ctx context.Context, s candidate, among []*Version) (*Version, error) {
 	// A version that repeats one reference is similar to a schema with any other in its place.
 	among = slices.DeleteFunc(slices.Clone(among), func(v *Version) bool { return !sameReferences(s.References, v.References) })
+	among = c.encodedAlike(ctx, s, among)
 	if v := s.withSameText(among); v != nil {
 		return v, nil
 	}
@@ -119,6 +141,7 @@ func (c *Catalog) withSameContent(ctx context.Context, s candidate, among []*Ver
 
 // closest returns the version that is most like the schema, or nil if none reaches least.
 func (c *Catalog) closest(ctx context.Context, s candidate, among []*Version, least schemas.Likeness) (*Version, error) {
+	among = c.encodedAlike(ctx, s, among)
 	if v := s.withSameText(among); v != nil {
 		return v, nil
 	}
@@ -202,7 +225,7 @@ func (c *Catalog) identityOf(v *Version) *schemas.Identity {
 }
 
 func (c *Catalog) identify(s Schema) *schemas.Identity {
-	references, _ := c.resolver(s).Nearest(s.plain()) // a schema has an identity even if some are missing
+	references, _ := c.readings(s).References() // a schema has an identity even if some are missing
 	return schemas.Identify(s.Type, s.Text, references)
 }
 

@@ -84,7 +84,24 @@ func (c *Catalog) findOrigin(ctx context.Context, s candidate, among []*Version)
 	origins := slices.DeleteFunc(slices.Clone(among), func(v *Version) bool {
 		return v.Type != s.Type || len(v.References) == 0 && v.outline != s.outline
 	})
-	return c.closest(ctx, s, origins, schemas.Generated)
+	v, err := c.closest(ctx, s, origins, schemas.Generated)
+	if v == nil || !c.isAmbiguous(v) {
+		return v, err
+	}
+	// A class from before an ambiguous version may have Java's reading of it. It keeps the ID of its own
+	// version, with which every library reads its records correctly.
+	origins = slices.DeleteFunc(origins, func(other *Version) bool {
+		return ctx.Err() != nil || s.identify().Likeness(c.identityOf(other)) < schemas.Generated || c.isAmbiguous(other)
+	})
+	plain, err := c.closest(ctx, s, origins, schemas.Generated)
+	if err != nil {
+		return nil, err
+	}
+	return cmp.Or(plain, v), nil
+}
+
+func (c *Catalog) isAmbiguous(v *Version) bool {
+	return c.readings(v.Schema).Ambiguity() != schemas.Ambiguity{}
 }
 
 // findWithAlikeReferences is find, but a reference may name another version with the same meaning.

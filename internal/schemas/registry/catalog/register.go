@@ -204,7 +204,12 @@ func (c *Catalog) admitImport(ctx context.Context, v *Version, s candidate, numb
 		}
 	}
 	if retired, ok := c.ids.retired.Get(retiredID{ID: v.ID}); ok && owner == nil && retired.GUID != v.guid() {
-		return nil, Errorf(NotPermitted, "The id %d has named another schema, which was deleted. Records may still have that id.", v.ID)
+		text, found := c.registeredText(s.Schema, retired.GUID)
+		if !found {
+			return nil, Errorf(NotPermitted, "The id %d has named another schema, which was deleted. Records may still have that id. "+
+				"To restore that schema, import exactly the text and the references that were stored, from a backup or a replica.", v.ID)
+		}
+		v.Text = text
 	}
 	for _, old := range c.versionsOf(v.Subject, true) {
 		switch {
@@ -231,4 +236,39 @@ func importedText(s candidate) (string, error) {
 		return d.Text, nil
 	}
 	return s.Text, nil
+}
+
+// registeredText returns the text with a GUID, if a registration of the schema or of its Protobuf descriptor
+// would store that text. An import must then store it too, because records may have the GUID.
+func (c *Catalog) registeredText(s Schema, guid string) (string, bool) {
+	s = s.withFixedLineEnds()
+	forms := []string{s.Text}
+	if s.Type == sr.TypeProtobuf {
+		forms = append(forms, c.descriptors(s)...)
+	}
+	for _, form := range forms {
+		s.Text = form
+		d, err := c.Define(s)
+		if err != nil {
+			continue
+		}
+		s.Text = d.Text
+		if s.guid() == guid {
+			return s.Text, true
+		}
+	}
+	return "", false
+}
+
+// descriptors returns a Protobuf schema as the registry serves it, and as a compiler describes it.
+// They differ in custom options, which only a compiler evaluates.
+func (c *Catalog) descriptors(s Schema) (found []string) {
+	if served, err := c.Serialized(s); err == nil {
+		found = append(found, served)
+	}
+	references, _ := c.readings(s).References()
+	if compiled, err := schemas.SerializeInvalid(s.Text, references); err == nil {
+		found = append(found, compiled)
+	}
+	return found
 }

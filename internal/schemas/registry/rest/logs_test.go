@@ -1,6 +1,7 @@
 package rest_test
 
 import (
+	"fmt"
 	"net/http"
 	"testing"
 
@@ -38,6 +39,24 @@ func TestSpellingThatIsNotKeptIsLoggedOnce(t *testing.T) {
 	require.Equal(t, 1, logs.Len())
 	require.Regexp(t, `first run "schemas check": if that passes, soft-delete .* if it fails, or .* IMPORT .*, keep`, logs.All()[0].Message)
 	require.Equal(t, map[string]any{"subject": "s", "version": int64(1), "id": int64(1)}, logs.All()[0].ContextMap())
+}
+
+func TestAmbiguousSchemaIsLoggedWhenItIsAdded(t *testing.T) {
+	r, logs := newObservedRegistry(t)
+	register := func(subject, schema, references string) {
+		status, response := r.call("POST", "/subjects/"+subject+"/versions", "application/json", fmt.Sprintf(`{"schema":%q,"references":[%s]}`, schema, references))
+		require.Equal(t, http.StatusOK, status, response)
+	}
+	register("unit", `{"type":"enum","name":"Unit","symbols":["B"]}`, "")
+	register("unit", `{"type":"enum","name":"Unit","symbols":["A","B"]}`, "")
+	register("list", `{"type":"array","items":"Unit"}`, `{"name":"Unit","subject":"unit","version":1}`)
+	require.Zero(t, logs.Len())
+	for range 2 {
+		register("s", `"Unit"`, `{"name":"List","subject":"list","version":1},{"name":"Unit","subject":"unit","version":2}`)
+	}
+	require.Equal(t, 1, logs.Len())
+	require.Equal(t, zap.WarnLevel, logs.All()[0].Level)
+	require.Regexp(t, "of Unit, Java uses version 1 of subject unit, Python uses version 2 .*; move all references to one version", logs.All()[0].ContextMap()["reason"])
 }
 
 func TestApicurioClientsLearnWhatToUse(t *testing.T) {

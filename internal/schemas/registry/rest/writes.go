@@ -107,11 +107,20 @@ func (r *request) add(posted catalog.Registration) (response, error) {
 	if err := r.authorizeReferences(posted.References); err != nil {
 		return nil, err
 	}
+	var warning string
 	v, err := update(r, func(c *catalog.Catalog) (*catalog.Version, []catalog.Record, error) {
-		return c.Register(r.ctx, r.subject, posted)
+		v, records, err := c.Register(r.ctx, r.subject, posted)
+		if len(records) > 0 {
+			warning = c.Warning(v.Schema)
+		}
+		return v, records, err
 	})
 	if err != nil {
 		return nil, err
+	}
+	if warning != "" {
+		r.log.Warn("an ambiguous Avro schema has been registered",
+			zap.String("subject", v.Subject), zap.Int("version", v.Version), zap.Int("id", v.ID), zap.String("reason", warning))
 	}
 	r.describe("version=%d id=%d", v.Version, v.ID)
 	return v, nil
