@@ -49,6 +49,7 @@ var replicaFaults = []struct {
 	{"the replica is killed", func(s *replicaScene) *replicaOutage { return s.stop(s.replica, s.replica.Kill) }},
 	{"the run is killed", (*replicaScene).killService},
 	{"a link is cut", (*replicaScene).cutLink},
+	{"a large batch takes a slow link", (*replicaScene).sendLargeBatch},
 	{"a source partition is offline", func(s *replicaScene) *replicaOutage { return s.takeOffline(s.source) }},
 	{"a replica partition is offline", func(s *replicaScene) *replicaOutage { return s.takeOffline(s.replica) }},
 	{"an ACL denies a topic", (*replicaScene).denyTopic},
@@ -272,6 +273,29 @@ func (s *replicaScene) cutLink() *replicaOutage {
 		s.Network.Reset(side.runIP, side.IP)
 	}
 	o.heal = s.Network.Cut(side.IP, side.runIP)
+	return o
+}
+
+// sendLargeBatch keeps nothing from being copied. Over a slow link, the run's fetches stay smaller than the batch, which
+// therefore arrives only when its partition goes first.
+func (s *replicaScene) sendLargeBatch() *replicaOutage {
+	const batchBytes, megabit = 200_000, 125_000
+	o := &replicaOutage{subject: "the speed of the link", blocks: noPlace, sparesCommits: true}
+	p := place{busyTopic, s.random.Int32N(2)} // it is trimmed soon, which keeps the oracle cheap
+	_, offline := s.source.isOffline(p)
+	if offline || s.suffers(o.subject) || !s.source.writable() || !slices.Contains(s.source.history.places(), p) {
+		return nil
+	}
+	widen := s.Network.Narrow(s.source.IP, s.source.runIP, megabit)
+	shorten := s.Network.Slow(s.source.IP, s.source.runIP, 80*time.Millisecond)
+	o.heal = func() {
+		widen()
+		shorten()
+	}
+	records := s.applications.records(p)
+	records[0].Value = append(records[0].Value, make([]byte, batchBytes)...)
+	require.NoError(s.t, s.source.produce(nil, p, records...))
+	s.source.observe()
 	return o
 }
 

@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"hash/crc32"
 	"maps"
 	"math"
 	"slices"
@@ -220,7 +221,7 @@ func readLogState(ctx context.Context, b backend.Backend, p backend.Partition) (
 			}
 			if err := batch.Read(ctx, math.MaxInt32, func(r *record.Record) error {
 				if at := batch.BaseOffset + int64(r.OffsetDelta); s.Start <= at && at < s.LastStable {
-					s.records = append(s.records, storedRecord{at, batch.MaxTimestamp, string(r.Key), string(r.Value)})
+					s.records = append(s.records, storedRecord{at, batch.MaxTimestamp, string(r.Key), abbreviate(r.Value)})
 				}
 				return nil
 			}); err != nil {
@@ -229,6 +230,15 @@ func readLogState(ctx context.Context, b backend.Backend, p backend.Partition) (
 		}
 	}
 	return s, nil
+}
+
+// abbreviate replaces the end of a long value with a checksum, so that messages can show it.
+func abbreviate(value []byte) string {
+	const longest = 100
+	if len(value) <= longest {
+		return string(value)
+	}
+	return fmt.Sprintf("%.10q... (%d bytes, CRC %x)", value, len(value), crc32.ChecksumIEEE(value))
 }
 
 // replicaOracle judges claims. Its methods return what is wrong, or an empty string.

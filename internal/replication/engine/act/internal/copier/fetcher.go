@@ -2,7 +2,6 @@ package copier
 
 import (
 	"context"
-	"errors"
 	"slices"
 	"time"
 
@@ -14,12 +13,9 @@ import (
 
 // fetcher does the second step of a worker's round. It sends one fetch for all of the worker's tasks, and leaves the
 // records in each task's chunk.
-//
-// A broker fills a fetch response in the order of the request, so the first partitions can crowd out the others. The
-// fetcher therefore rotates their order.
 type fetcher struct {
-	link       *link
-	firstIndex int // the index of the task that comes first in the next fetch
+	link     *link
+	rotation rotation
 }
 
 // backlog describes the records that a task had yet to copy at the time of a fetch.
@@ -43,8 +39,7 @@ func (f *fetcher) fetchChunks(ctx context.Context, tasks []*task, maxBytes int) 
 	if len(tasks) == 0 {
 		return nil, nil
 	}
-	f.firstIndex %= len(tasks)
-	tasks = slices.Concat(tasks[f.firstIndex:], tasks[:f.firstIndex])
+	tasks = f.rotation.order(tasks)
 	reads := make([]cluster.Read, len(tasks))
 	for i, t := range tasks {
 		// The fetch fails if the source's leader epoch has changed since the last check for a lost tail.
@@ -60,7 +55,7 @@ func (f *fetcher) fetchChunks(ctx context.Context, tasks []*task, maxBytes int) 
 			receiveChunk(ctx, tasks[i], result.Chunk, sentAt)
 		}
 	}
-	f.rotate(tasks, results)
+	f.rotation.advance(tasks, results, time.Now())
 	backlogs, outOfRange := f.reportResults(tasks, results)
 	backlogsAfterSkip, err := f.skipDeleted(ctx, outOfRange)
 	return append(backlogs, backlogsAfterSkip...), err
@@ -86,22 +81,6 @@ func receiveChunk(ctx context.Context, t *task, chunk *cluster.Chunk, sentAt tim
 	// Even a chunk without records can move the position, as past transaction markers.
 	if !chunk.Empty() || chunk.Next > t.position() {
 		t.chunk = chunk
-	}
-}
-
-// rotate lets the next fetch begin after the last task that got a chunk.
-func (f *fetcher) rotate(tasks []*task, results []cluster.Fetched) {
-	for i, t := range slices.Backward(tasks) {
-		if t.hasChunk() {
-			f.firstIndex += i + 1
-			return
-		}
-	}
-	// No task got a chunk. The source's quota may have rejected the response only because the first partition's batch
-	// is too large. Let another partition go first, so that this one does not block them all.
-	throttled := func(result cluster.Fetched) bool { return errors.Is(result.Err, cluster.ErrThrottled) }
-	if slices.ContainsFunc(results, throttled) {
-		f.firstIndex++
 	}
 }
 

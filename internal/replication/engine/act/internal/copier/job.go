@@ -15,6 +15,8 @@ type Job struct {
 	*partition.Machine
 	// OnLastingError, unless nil, is called with a temporary error that has lasted long enough for the user to be told.
 	OnLastingError func(error)
+
+	wait wait
 }
 
 // Handle applies an event at the present time, and reports any lasting error. The caller must store the returned

@@ -45,6 +45,7 @@ func newWorker(link *link, config Config) *worker {
 // copy repeats rounds until the deadline, or until no task is left. It returns only an error that ends the whole run.
 // An error of one partition goes to that partition's job, which retries or stops.
 func (w *worker) copy(ctx context.Context, tasks []*task, deadline time.Time) error {
+	w.fetcher.rotation.resume(tasks)
 	idle := false
 	for {
 		tasks = slices.DeleteFunc(tasks, w.isDoneWith)
