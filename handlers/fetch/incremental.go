@@ -96,6 +96,10 @@ func (fs *fetchState) updateSession(incremental bool) {
 		if !e.watched() || !fs.caughtUp(e) {
 			s.markPending(p)
 		}
+		if e.exceedsQuota {
+			s.moveToEnd(p) // waiting for the quota would not help, so it loses its turn in any case
+		}
+		p.rankIfWithheld = p.rank
 		if len(e.records) > 0 {
 			s.moveToEnd(p) // read it last next time, so that no partition starves
 		}

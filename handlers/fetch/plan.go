@@ -64,6 +64,8 @@ type entry struct {
 	countErr  error // the error from the last attempt to count those bytes
 	bounds    backend.Bounds
 	records   []byte
+	// exceedsQuota is set if the next record is larger than any response that the client's quota allows.
+	exceedsQuota bool
 	// stable is the latest snapshot of the partition's transaction state. For read_committed, it is
 	// taken before the records are read.
 	stable  backend.Stable

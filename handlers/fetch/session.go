@@ -58,6 +58,8 @@ type sessionPartition struct {
 	rank      uint64        // read order: the lowest rank is read first
 	known     offsets       // the offsets last reported to the client
 	lastFetch uint64        // the number of the last request that checked it
+	// rankIfWithheld replaces rank if a quota withholds the last response that reported the partition.
+	rankIfWithheld uint64
 
 	stopWatch     func()      // nil unless the backend is watching the partition
 	watchDeclined bool        // the backend has declined to watch the partition
@@ -181,11 +183,12 @@ func (s *session) takePending() (pending []*sessionPartition, closed bool) {
 	return pending, s.closed
 }
 
-// retract makes the next fetch report the partitions of the last response again. It is called if
-// the client did not get that response.
+// retract makes the next fetch report the partitions of the last response again, in the same order.
+// It is called if the client did not get that response. If a withheld response counted as a turn,
+// the few responses that a quota lets through could always fall to the same partitions.
 func (s *session) retract() {
 	for _, p := range s.reported {
-		p.known = unknownOffsets
+		p.known, p.rank = unknownOffsets, p.rankIfWithheld
 		s.markPending(p)
 	}
 }
