@@ -276,18 +276,19 @@ func (s *replicaScene) cutLink() *replicaOutage {
 	return o
 }
 
-// sendLargeBatch keeps nothing from being copied. Over a slow link, the run's fetches stay smaller than the batch, which
-// therefore arrives only when its partition goes first.
+// sendLargeBatch slows the link, so that the run's fetches stay smaller than the batch. That then arrives only when its
+// partition goes first. Reviews take many round trips, so commits may be late, and the copy may miss a short-lived
+// tombstone. All other records must arrive in time.
 func (s *replicaScene) sendLargeBatch() *replicaOutage {
 	const batchBytes, megabit = 200_000, 125_000
-	o := &replicaOutage{subject: "the speed of the link", blocks: noPlace, sparesCommits: true}
+	o := &replicaOutage{subject: "the speed of the link", blocks: placesOf(compactedTopic)}
 	p := place{busyTopic, s.random.Int32N(2)} // it is trimmed soon, which keeps the oracle cheap
 	_, offline := s.source.isOffline(p)
 	if offline || s.suffers(o.subject) || !s.source.writable() || !slices.Contains(s.source.history.places(), p) {
 		return nil
 	}
 	widen := s.Network.Narrow(s.source.IP, s.source.runIP, megabit)
-	shorten := s.Network.Slow(s.source.IP, s.source.runIP, 80*time.Millisecond)
+	shorten := s.Network.Slow(s.source.IP, s.source.runIP, 40*time.Millisecond)
 	o.heal = func() {
 		widen()
 		shorten()
