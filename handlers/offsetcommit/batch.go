@@ -85,6 +85,7 @@ func (c committer) resolve(ctx context.Context, call handler.Call, req *kmsg.Off
 		codes:   make([]*int16, 0, partitions),
 	}
 	groupErr, now := checkGroup(ctx, call, req.Group), time.Now()
+	starts := startFinder{store: c.store}
 	for i := range req.Topics {
 		from, to := &req.Topics[i], &resp.Topics[i]
 		to.Topic, to.TopicID = from.Topic, from.TopicID
@@ -111,6 +112,8 @@ func (c committer) resolve(ctx context.Context, call handler.Call, req *kmsg.Off
 				commit := commitOf(&topic, p, now)
 				if source != "" {
 					result.ErrorCode = c.markCopied(ctx, &commit, &topic, source)
+				} else if commit.Offset == earliest {
+					result.ErrorCode = starts.moveToStart(ctx, &commit)
 				}
 				if result.ErrorCode == 0 {
 					b.commits, b.codes = append(b.commits, commit), append(b.codes, &result.ErrorCode)

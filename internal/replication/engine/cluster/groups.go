@@ -60,7 +60,10 @@ func IsShare(g kadm.ListedGroup) bool {
 	return strings.EqualFold(g.GroupType, "share") || g.ProtocolType == "share"
 }
 
-// GroupOffsets are a group's offsets, or why they cannot be read.
+// Earliest is what KafkaJS commits to reset a group to a partition's first record. Kafka stores it as it is.
+const Earliest = -2
+
+// GroupOffsets are a group's offsets, or why they cannot be read. A committed offset can be Earliest.
 type GroupOffsets struct {
 	kadm.OffsetResponses
 	// AlsoCommitted has the topics for which a share group's ID has committed offsets too, which a gateway with the
@@ -123,7 +126,7 @@ func (c *Cluster) offsetsOf(ctx context.Context, name string, fetched kadm.Fetch
 	if !responded {
 		return GroupOffsets{}, errOmitted
 	}
-	got.Fetched.DeleteFunc(func(o kadm.OffsetResponse) bool { return o.At < 0 && o.Err == nil })
+	got.Fetched.DeleteFunc(func(o kadm.OffsetResponse) bool { return o.At < 0 && o.At != Earliest && o.Err == nil })
 	if err := unlessAbsent(cmp.Or(got.Err, got.Fetched.Error())); err != nil || !share {
 		return GroupOffsets{OffsetResponses: got.Fetched}, err
 	}

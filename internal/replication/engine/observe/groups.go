@@ -63,6 +63,7 @@ func (r *groupReader) add(ctx context.Context, snapshot *Snapshot, offsets group
 			return err
 		}
 	}
+	offsets.resolveEarliest(snapshot)
 	groupsOfBothSides, err := r.setGroups(ctx, snapshot, offsets)
 	if err != nil {
 		return err

@@ -1,0 +1,45 @@
+package observe
+
+import (
+	"cmp"
+	"fmt"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+
+	"github.com/iggykafka/gateway/internal/replication/engine/cluster"
+)
+
+// resolveEarliest replaces the commits of cluster.Earliest with offsets that a run can translate and compare. If it left
+// the source's out, the group could begin at the log end on the target. The target's own count as no commit.
+func (o groupOffsets) resolveEarliest(snapshot *Snapshot) {
+	isEarliest := func(commit kadm.OffsetResponse) bool { return commit.At == cluster.Earliest }
+	for _, offsets := range o.target {
+		offsets.DeleteFunc(isEarliest)
+	}
+	for group, offsets := range o.source {
+		offsets.Each(func(commit kadm.OffsetResponse) {
+			if !isEarliest(commit) || snapshot.Topic(commit.Topic) == nil { // no run copies the commits for a topic that is not selected
+				return
+			}
+			start, err := earliestOffset(snapshot, group, cluster.Partition{Topic: commit.Topic, Index: commit.Partition})
+			offsets.Err = cmp.Or(offsets.Err, err)
+			commit.At, commit.LeaderEpoch = start, -1
+			offsets.OffsetResponses[commit.Topic][commit.Partition] = commit
+		})
+		o.source[group] = offsets
+	}
+}
+
+// earliestOffset returns the offset of the source for which a group's commit of cluster.Earliest stands.
+func earliestOffset(snapshot *Snapshot, group string, name cluster.Partition) (int64, error) {
+	partition := snapshot.Partition(name)
+	if partition == nil || !partition.SourceBounds.Known() {
+		return noOffset, fmt.Errorf("it is reset to the start of %s, which is unknown: %w", name, cluster.ErrAgain)
+	}
+	start := partition.SourceBounds.Value.Start
+	// Retention keeps moving the log start after a promotion, which must not look like a new commit on the source.
+	if stored := partition.Stored(); stored != nil && partition.Topic.Promoted() && stored.HasCopiedCommit(group) {
+		return min(start, stored.LastCopiedCommit(group)), nil
+	}
+	return start, nil
+}
