@@ -118,7 +118,8 @@ type Marker struct {
 type Stable struct {
 	Bounds
 	// LastStable is the first offset of the oldest open transaction, or End if there is
-	// none. It is never below Start.
+	// none. It is never below Start. An aborted transaction counts as open until its marker
+	// is below End.
 	LastStable int64
 	// Aborted holds at least the aborted transactions that have records between Start
 	// and LastStable, ordered by MarkerOffset. It is shared and never modified.

@@ -3,6 +3,7 @@ package embedded_test
 import (
 	"fmt"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -275,4 +276,27 @@ func TestMarkerLostWithTheEndOfTheLogKeepsItsOutcome(t *testing.T) {
 		mark(b, p, 7, 0, !commit)
 		require.Equal(t, []string{want}, committedValues(b, p))
 	}
+}
+
+func TestAbortedRecordsWaitForTheSyncOfTheirMarker(t *testing.T) {
+	t.Parallel()
+	onVolume(t, "sync", true, func(t *testing.T, v *volumeBox) {
+		p := newTopic(v.box, "t")
+		transact(v.box, p, recordtest.Values("aborted").From(7, 0, 0))
+		grown, stop := v.store.Watch([]backend.Partition{p})
+		defer stop()
+		_, resume := v.hang(isSync)
+		marked := make(chan []error)
+		go func() { marked <- v.store.WriteMarkers(t.Context(), []backend.Marker{{Partition: p, ProducerID: 7}}) }()
+		synctest.Wait()
+		during, wokenEarly := txntest.Stable(t, v.store, p), len(grown) > 0
+		resume()
+		require.NoError(t, (<-marked)[0])
+
+		require.Len(t, during.Aborted, 1, "the marker was written")
+		require.Equal(t, []int64{0, 1}, []int64{during.LastStable, during.End})
+		require.False(t, wokenEarly)
+		require.Len(t, grown, 1, "a waiting fetch wakes")
+		require.EqualValues(t, 2, txntest.Stable(t, v.store, p).LastStable)
+	})
 }

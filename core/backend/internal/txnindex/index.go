@@ -130,10 +130,19 @@ func (x *Index) FirstUnstable(end int64) int64 {
 }
 
 // Stable returns the decided part of a log with the given bounds.
+//
+// The index applies a marker when it is stored, but the bounds may include it only later, as after
+// a sync. An aborted transaction counts as open until then, because some clients drop its records
+// only if the marker is in the same response.
 func (x *Index) Stable(bounds backend.Bounds) backend.Stable {
-	return backend.Stable{
-		Bounds: bounds, LastStable: max(x.FirstUnstable(bounds.End), bounds.Start), Aborted: slices.Clip(x.aborted),
+	lastStable := x.FirstUnstable(bounds.End)
+	for _, a := range slices.Backward(x.aborted) {
+		if a.MarkerOffset < bounds.End || lastStable <= bounds.Start {
+			break
+		}
+		lastStable = min(lastStable, a.FirstOffset)
 	}
+	return backend.Stable{Bounds: bounds, LastStable: max(lastStable, bounds.Start), Aborted: slices.Clip(x.aborted)}
 }
 
 // IsOpen reports whether a producer has an open transaction. It is meant for

@@ -1,6 +1,7 @@
 package txnindex_test
 
 import (
+	"math/rand/v2"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -118,4 +119,34 @@ func TestGuardThatOutlastsAMarkerAdmitsOnlyTheNextTransaction(t *testing.T) {
 	x.Apply(marker(0, 1, 4, false), 0)
 	require.ErrorIs(t, x.Admit(data(t, 1, 1, 4, "delayed"), delayed, false), backend.ErrInvalidTxnState)
 	require.NoError(t, x.Admit(data(t, 1, 1, 5, "next"), next, false))
+}
+
+// Both backends apply a batch before their high watermark passes it.
+func TestAbortedRecordsWaitForTheirMarker(t *testing.T) {
+	for seed := range uint64(100) {
+		random := rand.New(rand.NewPCG(seed, 0))
+		var x txnindex.Index
+		var next, visible, lastStable int64
+		for range 200 {
+			switch id := random.Int64N(3); {
+			case random.IntN(3) == 0:
+				visible += random.Int64N(next - visible + 1)
+			case x.IsOpen(id) && random.IntN(2) == 0:
+				x.Apply(marker(next, id, 0, random.IntN(3) == 0), 0)
+				next++
+			default:
+				x.Apply(data(t, next, id, 0, "v"), 0)
+				next++
+			}
+			stable := x.Stable(backend.Bounds{End: visible})
+			require.GreaterOrEqual(t, stable.LastStable, lastStable, "seed %d: the last stable offset has fallen", seed)
+			lastStable = stable.LastStable
+			for _, a := range stable.Aborted {
+				require.True(t, a.FirstOffset >= lastStable || a.MarkerOffset < visible, "seed %d: %+v is readable without its marker", seed, a)
+			}
+			if visible == next {
+				require.Equal(t, x.FirstUnstable(next), lastStable, "seed %d", seed)
+			}
+		}
+	}
 }
