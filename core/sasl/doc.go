@@ -18,7 +18,7 @@
 //
 // The attempts have these numbers of slots:
 //
-//   - For one user name from one address; all OAUTHBEARER clients count as one user: 32.
+//   - For one user name from one address: 32. With OAUTHBEARER, that is the name which the token claims.
 //   - From one address, for users that have authenticated from it before: 64.
 //   - From one address, for all other names: 64.
 //   - For those other names, from all addresses with three recent failures or throttled handshakes: 256.

@@ -31,6 +31,7 @@ func Fuzz(f *testing.F) {
 	require.NoError(f, err)
 	m := New(tokens)
 	f.Fuzz(func(t *testing.T, message string) {
+		require.LessOrEqual(t, len(m.User([]byte(message))), maxUser)
 		_, done, err := m.Begin(security.Requester{}).Next(t.Context(), []byte(message))
 		var why *sasl.Refused
 		if done != nil || !errors.As(err, &why) {

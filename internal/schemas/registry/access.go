@@ -60,6 +60,14 @@ func (b bearer) Begin(who security.Requester) sasl.Exchange {
 	return bearer{exchange: b.Mechanism.Begin(who)}
 }
 
+// User implements sasl.UserNamer, so that the refused tokens of one user do not delay other users.
+func (b bearer) User(message []byte) string {
+	if namer, ok := b.Mechanism.(sasl.UserNamer); ok {
+		return namer.User(message)
+	}
+	return ""
+}
+
 func (b bearer) Next(ctx context.Context, message []byte) ([]byte, *sasl.Login, error) {
 	response, login, err := b.exchange.Next(ctx, message)
 	if refused, ok := errors.AsType[*sasl.Refused](err); ok {

@@ -13,6 +13,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/iggykafka/gateway/core/backend/embedded/embeddedtest"
+	"github.com/iggykafka/gateway/core/sasl"
 	"github.com/iggykafka/gateway/core/security"
 	"github.com/iggykafka/gateway/internal/schemas/registry/rest"
 	"github.com/iggykafka/gateway/internal/schemas/registry/store"
@@ -53,4 +54,15 @@ func TestSubjectsHaveTheACLsOfTheirTopics(t *testing.T) {
 
 	require.NoError(t, state.Close(t.Context()))
 	require.Equal(t, http.StatusInternalServerError, register("orders-value", ""), "the ACLs may be outdated")
+}
+
+// tokenIsUser is a mechanism whose tokens are user names.
+type tokenIsUser struct{ sasl.Mechanism }
+
+func (tokenIsUser) User(token []byte) string { return string(token) }
+
+func TestBearerNamesTheUserForTheLoginLimiter(t *testing.T) {
+	var namer sasl.UserNamer = bearer{Mechanism: tokenIsUser{}}
+	require.Equal(t, "alice", namer.User([]byte("alice")))
+	require.Empty(t, bearer{}.User([]byte("alice")), "a plugin's mechanism need not name users")
 }
