@@ -15,6 +15,7 @@ import (
 	"go.uber.org/zap"
 	"golang.org/x/sync/semaphore"
 
+	"github.com/iggykafka/gateway/internal/health/problem"
 	"github.com/iggykafka/gateway/internal/util/backoff"
 	"github.com/iggykafka/gateway/internal/util/metric"
 	"github.com/iggykafka/gateway/internal/util/tasks"
@@ -46,12 +47,12 @@ type Keys struct {
 	refresh  time.Duration
 	log      *zap.Logger
 
-	loading  *semaphore.Weighted // held during a load; guards loadedAt and parseErr
-	loadedAt time.Time           // when the last load ended
-	parseErr error               // why the last content was not a valid key set
-	failed   atomic.Bool         // the last load failed
-	loads    atomic.Uint64       // how often the keys were replaced
-	watcher  *tasks.Group        // runs the background reloads
+	loading  *semaphore.Weighted   // held during a load; guards loadedAt and parseErr
+	loadedAt time.Time             // when the last load ended
+	parseErr error                 // why the last content was not a valid key set
+	failure  atomic.Pointer[error] // why the last load failed, or nil
+	loads    atomic.Uint64         // how often the keys were replaced
+	watcher  *tasks.Group          // runs the background reloads
 }
 
 // source is a file or URL that provides a key set.
@@ -80,7 +81,7 @@ func NewKeys(c Config, log *zap.Logger) *Keys {
 func (k *Keys) registerMetrics(reg prometheus.Registerer) error {
 	var set metric.Set
 	set.BoolFunc("jwks_reload_failing",
-		"1 while the key set in sasl.oauthbearer.jwks cannot be loaded and any previous keys remain valid, 0 otherwise.", k.failed.Load)
+		"1 while the key set in sasl.oauthbearer.jwks cannot be loaded and any previous keys remain valid, 0 otherwise.", k.failed)
 	return set.Register(reg)
 }
 
@@ -138,7 +139,7 @@ func (k *Keys) Stop() { k.watcher.Stop() }
 
 // watch reloads the set until ctx is done. After a failure, it retries every minReloadInterval.
 func (k *Keys) watch(ctx context.Context) {
-	failing := k.failed.Load()
+	failing := k.failed()
 	for {
 		pause := min(k.refresh, k.source.refreshInterval())
 		if failing || k.empty() {
@@ -161,7 +162,7 @@ func (k *Keys) watch(ctx context.Context) {
 // sleep waits between two background reloads. It ends early if a reload that a token has caused
 // fails meanwhile. Otherwise that failure would stay in the metric, unlogged, for the whole pause.
 func (k *Keys) sleep(ctx context.Context, pause time.Duration) error {
-	for pause > minReloadInterval && !k.failed.Load() {
+	for pause > minReloadInterval && !k.failed() {
 		pause -= minReloadInterval
 		if err := backoff.Sleep(ctx, minReloadInterval); err != nil {
 			return err
@@ -196,14 +197,14 @@ func (k *Keys) reloadIfDue(ctx context.Context) {
 		// Another reload is in flight. Do not wait for it if the last one failed: each waiting
 		// authentication occupies one of the sasl.max_logins slots, and would block the clients
 		// whose keys are already loaded.
-		if k.failed.Load() || k.loading.Acquire(ctx, 1) != nil {
+		if k.failed() || k.loading.Acquire(ctx, 1) != nil {
 			return
 		}
 	}
 	defer k.loading.Release(1)
 	if time.Since(k.loadedAt) >= minReloadInterval {
 		// Other logins wait for the result, so this client's disconnect must not cancel
-		// the refresh. A failure is recorded in k.failed.
+		// the refresh. A failure is recorded in k.failure.
 		_ = k.loadLocked(context.WithoutCancel(ctx))
 	}
 }
@@ -218,14 +219,35 @@ func (k *Keys) load(ctx context.Context) error {
 
 // mayBeStale reports whether the last load failed or no keys are loaded. A token
 // with an unknown key could then still be valid.
-func (k *Keys) mayBeStale() bool { return k.failed.Load() || k.empty() }
+func (k *Keys) mayBeStale() bool { return k.failed() || k.empty() }
+
+// failed reports whether the last load failed.
+func (k *Keys) failed() bool { return k.failure.Load() != nil }
+
+// missing is a problem.Condition, which holds while no token can be verified. A failed refresh is
+// no such problem, because the previous keys stay in use.
+func (k *Keys) missing() (problem.Cause, bool) {
+	failure := k.failure.Load()
+	if failure == nil || !k.empty() {
+		return problem.Cause{}, false
+	}
+	return problem.Cause{
+		Kind:    problem.RefusedConnections,
+		Message: fmt.Sprint("accepts no OAuth token, because it has no signing keys: ", *failure),
+		Remedy:  fmt.Sprint("check sasl.oauthbearer.jwks and the identity provider; the gateway retries every ", minReloadInterval),
+	}, true
+}
 
 // loadLocked reads the key set and replaces the keys. After an error, the previous keys stay in
 // use. The caller holds k.loading.
 func (k *Keys) loadLocked(ctx context.Context) (err error) {
 	defer func() {
 		k.loadedAt = time.Now()
-		k.failed.Store(err != nil)
+		if err == nil {
+			k.failure.Store(nil)
+		} else {
+			k.failure.Store(&err)
+		}
 	}()
 	ctx, cancel := context.WithTimeout(ctx, fetchTimeout)
 	defer cancel()

@@ -443,3 +443,26 @@ func TestMetricShowsAFailingReload(t *testing.T) {
 		require.Zero(t, testutil.ToFloat64(reg))
 	})
 }
+
+func TestOnlyTheLackOfAnyKeyIsAProblem(t *testing.T) {
+	t.Parallel()
+	s := script(answer{err: errors.New("404 Not Found")})
+	k := keysOf(t, s)
+	_, holds := k.missing()
+	require.False(t, holds, "before the first load")
+
+	require.Error(t, k.load(t.Context()))
+	cause, holds := k.missing()
+	require.True(t, holds)
+	require.Equal(t, "accepts no OAuth token, because it has no signing keys: 404 Not Found", cause.Message)
+
+	s.now.Store(&answer{set: setOf(t, "one")})
+	require.NoError(t, k.load(t.Context()))
+	_, holds = k.missing()
+	require.False(t, holds)
+
+	s.now.Store(&answer{err: errors.New("no line")})
+	require.Error(t, k.load(t.Context()))
+	_, holds = k.missing()
+	require.False(t, holds, "the keys remain after a failed refresh")
+}

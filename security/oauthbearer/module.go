@@ -1,11 +1,14 @@
 package oauthbearer
 
 import (
+	"slices"
+
 	"github.com/prometheus/client_golang/prometheus"
 	"go.uber.org/fx"
 	"go.uber.org/zap"
 
 	"github.com/iggykafka/gateway/core/sasl"
+	"github.com/iggykafka/gateway/internal/health/problem"
 )
 
 type params struct {
@@ -14,6 +17,13 @@ type params struct {
 	Log       *zap.Logger
 	Lifecycle fx.Lifecycle
 	Metrics   prometheus.Registerer `optional:"true"`
+	Logins    sasl.Config           `optional:"true"`
+	Problems  *problem.Conditions   `optional:"true"`
+}
+
+// enabled reports whether sasl.mechanisms selects the mechanism.
+func (p params) enabled() bool {
+	return len(p.Logins.Mechanisms) == 0 || slices.Contains(p.Logins.Mechanisms, Name)
 }
 
 // Module adds OAUTHBEARER to the mechanisms that sasl.mechanisms can select.
@@ -30,6 +40,9 @@ var Module = fx.Module("oauthbearer", fx.Provide(func(p params) (sasl.Out, error
 	tokens, err := NewTokens(p.Config, keys)
 	if err != nil {
 		return sasl.Out{}, err
+	}
+	if p.Problems != nil && p.enabled() {
+		p.Problems.Watch(keys.missing)
 	}
 	p.Lifecycle.Append(fx.StartStopHook(keys.Start, keys.Stop))
 	return sasl.Out{Mechanism: New(tokens)}, keys.registerMetrics(p.Metrics)

@@ -30,8 +30,9 @@ var saturated = problem.Cause{
 // conditions keeps the problems that are known without a client.
 type conditions struct {
 	store  backend.Backend
-	source problem.Source // nil if the backend reports nothing
-	meter  problem.Meter  // nil if it has no volume
+	source problem.Source      // nil if the backend reports nothing
+	meter  problem.Meter       // nil if it has no volume
+	others *problem.Conditions // what the gateway's other parts report; may be nil
 
 	mu           sync.Mutex
 	certificates map[string]problem.Certificates // by listener
@@ -125,6 +126,9 @@ func (c *conditions) findImmediate() (found []finding) {
 		if cause, unmet := limited.UnmetLimit(); unmet {
 			found = append(found, finding{Cause: cause})
 		}
+	}
+	for _, cause := range c.others.Causes() {
+		found = append(found, finding{Cause: cause})
 	}
 	for listener, certificates := range c.certificates {
 		if err := certificates.CheckValidity(time.Now()); err != nil {

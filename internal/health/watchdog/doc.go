@@ -6,7 +6,7 @@
 // ones, so that one cause is one problem:
 //
 //  1. Conditions that are known without a client (conditions.go): the backend's own reports and its
-//     health check, absent gateways, and expired certificates.
+//     health check, absent gateways, expired certificates, and missing OAuth signing keys.
 //  2. Calls of the backend (backend.go). These can be probed (probe.go), so their problems last
 //     exactly as long as their causes, whether or not clients keep trying.
 //  3. Responses and connections (clients.go). They cover every other layer and limit, including

@@ -17,15 +17,17 @@ import (
 // so it runs only while that is open.
 var Module = fx.Module("watchdog", fx.Provide(
 	func(p params) problem.Wrap { return p.wrap },
+	func() *problem.Conditions { return new(problem.Conditions) },
 	capability[problem.RequestObserver], capability[problem.ConnectionObserver],
 ))
 
 type params struct {
 	fx.In
-	Lifecycle fx.Lifecycle
-	Node      *settings.Node        `optional:"true"`
-	Peers     *peer.Node            `optional:"true"`
-	Metrics   prometheus.Registerer `optional:"true"`
+	Lifecycle  fx.Lifecycle
+	Conditions *problem.Conditions
+	Node       *settings.Node        `optional:"true"`
+	Peers      *peer.Node            `optional:"true"`
+	Metrics    prometheus.Registerer `optional:"true"`
 }
 
 func (p params) wrap(store backend.Backend, decorated bool) (backend.Backend, error) {
@@ -34,6 +36,7 @@ func (p params) wrap(store backend.Backend, decorated bool) (backend.Backend, er
 		self = p.Node.ID
 	}
 	w := newWatchdog(store, decorated, self, p.ask)
+	w.conditions.others = p.Conditions
 	p.Lifecycle.Append(fx.StartStopHook(w.start, w.tasks.Stop))
 	if p.Peers != nil {
 		listProblems.Handle(p.Peers, func(ctx context.Context, _ peer.Empty) ([]problem.Problem, error) { return w.Problems(ctx), nil })

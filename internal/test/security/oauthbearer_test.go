@@ -6,6 +6,8 @@ import (
 	"crypto/elliptic"
 	"crypto/rand"
 	"encoding/json"
+	"net/http"
+	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"sync/atomic"
@@ -25,6 +27,7 @@ import (
 	"github.com/iggykafka/gateway/app"
 	"github.com/iggykafka/gateway/app/gatewaytest"
 	"github.com/iggykafka/gateway/core/server"
+	"github.com/iggykafka/gateway/internal/health/problem"
 )
 
 // issuer signs tokens with the key "key".
@@ -108,4 +111,28 @@ func TestStartNeedsKeys(t *testing.T) {
 	cfg.SASL.Logins.Mechanisms = []string{"PLAIN", "OAUTHBEARER"}
 	err := fx.New(app.Options(cfg, zap.NewNop()), gateway.Plugins()).Err()
 	require.ErrorContains(t, err, "sasl.mechanisms: OAUTHBEARER: no JWKS is configured; set sasl.oauthbearer.jwks")
+}
+
+func TestMissingSigningKeysAreAProblem(t *testing.T) {
+	t.Parallel()
+	provider := httptest.NewServer(http.NotFoundHandler())
+	t.Cleanup(provider.Close)
+	problemsWith := func(mechanisms ...string) []problem.Problem {
+		addr := gatewaytest.Start(t, gatewaytest.Config(func(c *app.Config) {
+			c.SASL.Logins.Mechanisms, c.SASL.OAuthBearer.JWKS = mechanisms, provider.URL+"/keys"
+			c.SASL.OAuthBearer.AllowUnverifiedIssuer, c.SASL.OAuthBearer.AllowUnverifiedAudience = true, true
+		}))
+		client, err := kgo.NewClient(kgo.SeedBrokers(addr))
+		require.NoError(t, err)
+		defer client.Close()
+		problems, listed, err := problem.Ask(t.Context(), client.SeedBrokers()[0])
+		require.NoError(t, err)
+		require.True(t, listed)
+		return problems
+	}
+	problems := problemsWith()
+	require.Len(t, problems, 1)
+	require.Equal(t, problem.RefusedConnections, problems[0].Kind)
+	require.Contains(t, problems[0].Message, "no signing keys: "+provider.URL+"/keys returned 404")
+	require.Empty(t, problemsWith("SCRAM-SHA-256"), "no client can use a token anyway")
 }
