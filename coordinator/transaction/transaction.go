@@ -77,7 +77,8 @@ type Partition struct {
 // InitRequest is the argument of Init.
 type InitRequest struct {
 	ID string
-	// Timeout is how long each of the producer's transactions may stay open.
+	// Timeout is how long each of the producer's transactions may stay open. The built-in
+	// coordinator aborts one after as much time again, but at most ten seconds later.
 	Timeout time.Duration
 	// Current is the ID and epoch of a running producer that asks for an epoch bump (KIP-360).
 	// It is [NoProducer] for a producer that has just started.

@@ -112,8 +112,12 @@ func (z *zombies) tryZombie(ctx context.Context, client *kgo.Client) error {
 	return err
 }
 
-// abandonedTimeout is the transaction.timeout.ms of an abandoned transaction.
-const abandonedTimeout = 3 * time.Second
+const (
+	// abandonedTimeout is the transaction.timeout.ms of an abandoned transaction.
+	abandonedTimeout = 3 * time.Second
+	// abandonedGrace is how much longer the coordinator leaves a transaction with so short a timeout open.
+	abandonedGrace = abandonedTimeout
+)
 
 // StartAbandoner starts a series of producers that each open a transaction and disappear. No
 // transactional ID is used again, so only the timeout can end it.
@@ -127,7 +131,7 @@ func (w *Workload) StartAbandoner(t testing.TB) {
 		case err != nil:
 			return err
 		case open && time.Now().After(due):
-			return fmt.Errorf("an abandoned transaction is open %v after its timeout", time.Since(due))
+			return fmt.Errorf("an abandoned transaction is open %v after its deadline", time.Since(due))
 		case open:
 			return nil
 		}
@@ -137,7 +141,7 @@ func (w *Workload) StartAbandoner(t testing.TB) {
 			return err
 		}
 		err = p.write(ctx, client)
-		due = time.Now().Add(abandonedTimeout)
+		due = time.Now().Add(abandonedTimeout + abandonedGrace)
 		return err
 	})
 }

@@ -61,7 +61,7 @@ func (c crash) test(f *fixture) (reached bool) {
 			f.ok(requests[0]())
 		}
 	}
-	f.wait(timeout)
+	f.wait(deadline)
 
 	committed := f.committed() == 5
 	if len(requests) == 0 {

@@ -25,6 +25,8 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 const (
 	id, group = "id", "group"
 	timeout   = time.Minute
+	// deadline is when a transaction with that timeout is aborted.
+	deadline = timeout + 10*time.Second
 )
 
 var p0, p1 = transaction.Partition{Index: 0}, transaction.Partition{Index: 1}
@@ -216,7 +218,7 @@ func TestTakeoverAbortsWithoutARetry(t *testing.T) {
 func TestTimeoutAndExpirySurviveRestarts(t *testing.T) {
 	run(t, func(f *fixture) {
 		f.ok(f.write(p0))
-		f.wait(timeout - time.Second)
+		f.wait(deadline - time.Second)
 		f.crash()
 		require.Equal(f, transaction.Ongoing, f.state())
 		f.wait(time.Second)

@@ -30,7 +30,7 @@ func TestTransactionThatEndsDuringTheSearchIsNoOrphan(t *testing.T) {
 	run(t, func(f *fixture) {
 		f.ok(f.write(p0))
 		require.NoError(f, f.host.Stop(f.Context()))
-		f.wait(timeout - time.Second)
+		f.wait(deadline - time.Second)
 		f.store.Intercept(func(operation string, apply func()) error {
 			if apply(); operation == "open" {
 				time.Sleep(2 * time.Second) // the transaction times out meanwhile

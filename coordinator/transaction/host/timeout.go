@@ -36,11 +36,18 @@ func (h *Host) resumeTimeout(e *entry, s *state.State) {
 	}
 }
 
-// deadline returns when a locked entry's transaction times out, or its idle ID expires.
+// maxGrace limits how long a transaction stays open after its timeout. Kafka looks for overdue
+// transactions only every ten seconds, and applications depend on that: by default, an exactly-once
+// source connector commits just when its timeout has passed.
+const maxGrace = 10 * time.Second
+
+// deadline returns when a locked entry's transaction is aborted, or its idle ID expires.
 func (h *Host) deadline(e *entry, s *state.State) time.Time {
 	deadline := s.Deadline(h.cfg.IDExpiration)
 	if s.Phase == transaction.Ongoing {
-		return deadline.Add(h.outages.Downtime() - e.downtimeBefore)
+		grace := min(s.Timeout, maxGrace)
+		downtime := h.outages.Downtime() - e.downtimeBefore
+		return deadline.Add(grace + downtime)
 	}
 	return deadline
 }

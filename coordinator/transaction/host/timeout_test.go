@@ -25,6 +25,39 @@ func (f *fixture) restartWith(gap time.Duration, outages host.Outages) {
 	f.wait(0)
 }
 
+func TestTransactionIsAbortedOnlyAfterItsGrace(t *testing.T) {
+	for requested, abortedAfter := range map[time.Duration]time.Duration{
+		3 * time.Second:  6 * time.Second,
+		10 * time.Second: 20 * time.Second,
+		time.Minute:      70 * time.Second,
+	} {
+		run(t, func(f *fixture) {
+			var code transaction.Code
+			f.producer, code = f.host.Init(f.Context(), transaction.InitRequest{ID: id, Timeout: requested, Current: transaction.NoProducer()})
+			f.ok(code)
+			f.ok(f.write(p0))
+			f.wait(abortedAfter - time.Millisecond)
+			f.ok(f.end(true, false))
+			f.wait(0)
+			require.Equal(f, "rC", f.log(p0))
+
+			f.ok(f.write(p0))
+			f.wait(abortedAfter)
+			require.Equal(f, "rCrA", f.log(p0))
+		})
+	}
+}
+
+func TestNewProducerDoesNotWaitForTheGrace(t *testing.T) {
+	run(t, func(f *fixture) {
+		f.ok(f.write(p0))
+		f.wait(timeout)
+		f.init(id)
+		f.wait(0)
+		require.Equal(f, "rA", f.log(p0))
+	})
+}
+
 func TestDowntimeDoesNotCountAgainstTheTimeout(t *testing.T) {
 	run(t, func(f *fixture) {
 		var total atomic.Int64
@@ -35,10 +68,10 @@ func TestDowntimeDoesNotCountAgainstTheTimeout(t *testing.T) {
 		f.restartWith(0, host.Outages{Downtime: func() time.Duration { return time.Duration(total.Load()) }})
 		pause(time.Hour) // before the transaction
 		f.ok(f.write(p0))
-		f.wait(timeout / 2)
+		f.wait(deadline / 2)
 		pause(time.Hour)
 		f.ok(f.write(p1))
-		f.wait(timeout/2 - time.Second)
+		f.wait(deadline/2 - time.Second)
 		require.Equal(f, transaction.Ongoing, f.state())
 		f.wait(time.Second)
 		require.Equal(f, "rA", f.log(p0))
@@ -50,7 +83,7 @@ func TestFailoverRestartsTheTimeout(t *testing.T) {
 	run(t, func(f *fixture) {
 		f.ok(f.write(p0))
 		f.restartWith(2*timeout, failover)
-		f.wait(timeout - time.Second)
+		f.wait(deadline - time.Second)
 		require.Equal(f, transaction.Ongoing, f.state())
 		f.wait(time.Second)
 		require.Equal(f, "rA", f.log(p0))
@@ -61,7 +94,7 @@ func TestFailoverRestartsTheTimeout(t *testing.T) {
 			f.restartWith(timeout/2, failover)
 		}
 		require.Equal(f, transaction.Ongoing, f.state())
-		f.restartWith(timeout, failover)
+		f.restartWith(deadline, failover)
 		require.Equal(f, "rA", f.log(p0), "failovers do not keep it open for ever")
 	})
 }
