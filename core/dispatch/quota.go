@@ -9,6 +9,7 @@ import (
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/core/security"
 	"github.com/iggykafka/gateway/core/wire"
+	"github.com/iggykafka/gateway/internal/requests/storewait"
 )
 
 // This file applies client quotas. Each request's bytes, processing time and partition changes are
@@ -27,7 +28,11 @@ type account struct {
 	// throttle is the longest delay that any quota requires, and throttledBy is that quota.
 	throttle    time.Duration
 	throttledBy security.QuotaKind
+	// excluded is the time that the handler has spent in the store, which is not charged.
+	excluded time.Duration
 }
+
+var _ storewait.Account = (*account)(nil)
 
 // Throttled returns how long the server must stop reading from the connection
 // after it has written the last response (KIP-219). It is zero if the client is
@@ -77,6 +82,9 @@ func (a *account) MaxBytes() int {
 	return math.MaxInt
 }
 
+// ExcludeTime implements storewait.Account.
+func (a *account) ExcludeTime(d time.Duration) { a.excluded += d }
+
 func (a *account) use(kind security.QuotaKind, amount float64) {
 	a.raiseThrottle(kind, a.quotas.Use(a.who, kind, amount))
 }
@@ -88,8 +96,8 @@ func (a *account) raiseThrottle(kind security.QuotaKind, d time.Duration) {
 }
 
 // chargeQuotas charges a request to the client's quotas, and sets the throttle time
-// in the response. processing is the request's processing time. answer is the encoded form of resp,
-// and is nil for a Produce with acks=0. As in Kafka, that producer is still throttled, but is not
+// in the response. processing is the request's time without its long polls and its wait for earlier requests.
+// answer is the encoded form of resp, and is nil for a Produce with acks=0. As in Kafka, that producer is still throttled, but is not
 // charged for time. It returns the response that the client gets.
 func (d *Dispatcher) chargeQuotas(
 	r *route, from *Caller, head wire.Header, resp kmsg.Response, answer *Response, processing time.Duration,
@@ -108,7 +116,7 @@ func (d *Dispatcher) chargeQuotas(
 		a.use(security.FetchedBytes, bytes)
 	}
 	if answer != nil {
-		a.use(security.RequestTime, processing.Seconds())
+		a.use(security.RequestTime, max(processing-a.excluded, 0).Seconds())
 	}
 	if a.throttle == 0 {
 		return resp

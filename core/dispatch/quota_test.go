@@ -15,6 +15,7 @@ import (
 	"github.com/iggykafka/gateway/core/guard"
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/core/security"
+	"github.com/iggykafka/gateway/internal/requests/storewait"
 )
 
 // fakeQuotas is a security.Quotas that records its calls and throttles as the
@@ -104,6 +105,32 @@ func TestRequestTime(t *testing.T) {
 		_, err := b.beat(1)
 		require.NoError(t, err)
 		require.Equal(t, map[security.QuotaKind]float64{security.RequestTime: 2}, l.used)
+	})
+}
+
+// Time in the store is not charged, and a wait within it is not subtracted twice.
+func TestTimeInTheStoreIsNotCharged(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		l := &fakeQuotas{}
+		b := metered(t, l, dispatchtest.Heartbeat(func(ctx context.Context, call handler.Call, _ *kmsg.HeartbeatRequest) (*kmsg.HeartbeatResponse, error) {
+			for range 2 {
+				time.Sleep(2 * time.Second)
+				inStore := storewait.Begin(&call)
+				time.Sleep(time.Minute)
+				_, stop := call.Park(ctx)
+				time.Sleep(time.Second)
+				stop()
+				inStore.End()
+			}
+			return kmsg.NewPtrHeartbeatResponse(), nil
+		}))
+		for _, total := range []float64{4, 8} {
+			_, err := b.beat(1)
+			require.NoError(t, err)
+			require.Equal(t, map[security.QuotaKind]float64{security.RequestTime: total}, l.used)
+			require.Equal(t, 2*time.Second, b.from.stats.waited, "the watchdog and the metrics still see a slow store")
+		}
 	})
 }
 

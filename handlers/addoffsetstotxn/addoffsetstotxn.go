@@ -14,6 +14,7 @@ import (
 	"github.com/iggykafka/gateway/core/guard"
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/internal/groups/groupapi"
+	"github.com/iggykafka/gateway/internal/requests/storewait"
 	"github.com/iggykafka/gateway/internal/transactions/txnapi"
 )
 
@@ -43,11 +44,13 @@ func (a adder) add(ctx context.Context, call handler.Call, req *kmsg.AddOffsetsT
 	case !call.Allowed(ctx, kmsg.ACLOperationRead, kmsg.ACLResourceTypeGroup, req.Group):
 		resp.ErrorCode = kerr.GroupAuthorizationFailed.Code
 	default:
+		inStore := storewait.Begin(&call)
 		code := a.txns.Add(ctx, transaction.AddRequest{
 			ID:       req.TransactionalID,
 			Producer: transaction.Producer{ID: req.ProducerID, Epoch: req.ProducerEpoch},
 			Groups:   []string{req.Group},
 		})
+		inStore.End()
 		// Replace a code that this version's clients do not know with one that they can handle.
 		resp.ErrorCode = txnapi.Errors{ProducerFenced: req.Version >= producerFencedSince, TransactionAbortable: req.Version >= abortableSince}.AddCode(code)
 	}

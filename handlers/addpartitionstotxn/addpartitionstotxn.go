@@ -18,6 +18,7 @@ import (
 	"github.com/iggykafka/gateway/core/guard"
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/core/topicadmin"
+	"github.com/iggykafka/gateway/internal/requests/storewait"
 	"github.com/iggykafka/gateway/internal/transactions/txnapi"
 )
 
@@ -123,7 +124,9 @@ func (a adder) add(ctx context.Context, call handler.Call, version int16, topics
 			*codes[i] = clientErrors.Code(txnCode)
 		}
 	default:
+		inStore := storewait.Begin(&call)
 		txnCode := a.txns.Add(ctx, transaction.AddRequest{ID: r.TransactionalID, Producer: producer, Partitions: partitions})
+		inStore.End()
 		for _, code := range codes {
 			*code = clientErrors.AddCode(txnCode)
 		}

@@ -14,6 +14,7 @@ import (
 	"github.com/iggykafka/gateway/coordinator/transaction"
 	"github.com/iggykafka/gateway/core/guard"
 	"github.com/iggykafka/gateway/core/handler"
+	"github.com/iggykafka/gateway/internal/requests/storewait"
 	"github.com/iggykafka/gateway/internal/transactions/txnapi"
 )
 
@@ -40,12 +41,14 @@ func (e ender) end(ctx context.Context, call handler.Call, req *kmsg.EndTxnReque
 		resp.ErrorCode = kerr.TransactionalIDAuthorizationFailed.Code
 		return resp, nil
 	}
+	inStore := storewait.Begin(&call)
 	next, code := e.txns.End(ctx, transaction.EndRequest{
 		ID:        req.TransactionalID,
 		Producer:  transaction.Producer{ID: req.ProducerID, Epoch: req.ProducerEpoch},
 		Commit:    req.Commit,
 		BumpEpoch: req.Version >= epochBumpSince,
 	})
+	inStore.End()
 	// Replace a code that this version's clients do not know with one that they can handle.
 	resp.ErrorCode = txnapi.Errors{ProducerFenced: req.Version >= producerFencedSince}.Code(code)
 	if code == transaction.None {

@@ -29,6 +29,7 @@ import (
 	"github.com/iggykafka/gateway/core/security"
 	"github.com/iggykafka/gateway/core/settings"
 	"github.com/iggykafka/gateway/internal/filerange/rangelog"
+	"github.com/iggykafka/gateway/internal/requests/storewait"
 	"github.com/iggykafka/gateway/internal/scaleout/topology"
 	"github.com/iggykafka/gateway/internal/transactions/txnapi"
 )
@@ -136,6 +137,7 @@ func (fs *fetchState) serve(ctx context.Context) (*kmsg.FetchResponse, error) {
 	fs.minBytes = min(int64(fs.req.MinBytes), int64(fs.sizeLimit()))
 	wait := min(time.Duration(fs.req.MaxWaitMillis)*time.Millisecond, fs.limits.MaxWait)
 	deadline := time.Now().Add(wait)
+	inStore := storewait.Begin(&fs.call)
 	if err := fs.await(ctx, wait); err != nil {
 		return nil, err
 	}
@@ -157,6 +159,7 @@ func (fs *fetchState) serve(ctx context.Context) (*kmsg.FetchResponse, error) {
 	}
 	// Every response includes the last stable offsets, whatever its isolation level.
 	fs.findLastStable(ctx)
+	inStore.End()
 	fs.recheckEpochs() // fail the partitions whose leader epoch has changed meanwhile
 	if fs.session != nil {
 		fs.updateSession(isIncremental(fs.req))

@@ -26,6 +26,7 @@ import (
 	"github.com/iggykafka/gateway/core/settings"
 	"github.com/iggykafka/gateway/core/topicadmin"
 	"github.com/iggykafka/gateway/internal/groups/groupapi"
+	"github.com/iggykafka/gateway/internal/requests/storewait"
 	"github.com/iggykafka/gateway/internal/util/lists"
 )
 
@@ -89,7 +90,10 @@ func (c committer) commit(ctx context.Context, call handler.Call, req *kmsg.Offs
 	b.keep(func(commit *backend.Commit) bool { return c.limits.MetadataFits(commit.Metadata) },
 		kerr.OffsetMetadataTooLarge.Code)
 	if len(b.commits) > 0 {
-		if err := c.store.CommitOffsets(ctx, req.Group, b.commits); err != nil {
+		inStore := storewait.Begin(&call)
+		err := c.store.CommitOffsets(ctx, req.Group, b.commits)
+		inStore.End()
+		if err != nil {
 			b.refuse(storeCode(err))
 		}
 	}

@@ -38,6 +38,7 @@ import (
 	"github.com/iggykafka/gateway/internal/requests"
 	"github.com/iggykafka/gateway/internal/requests/budget"
 	"github.com/iggykafka/gateway/internal/requests/grace"
+	"github.com/iggykafka/gateway/internal/requests/storewait"
 	"github.com/iggykafka/gateway/internal/scaleout/topology"
 	"github.com/iggykafka/gateway/internal/storage/recompress"
 	"github.com/iggykafka/gateway/internal/transactions/txnapi"
@@ -165,6 +166,7 @@ func (s server) produce(ctx context.Context, call handler.Call, req *kmsg.Produc
 	budget.Return(call, c.reserved)
 	leave := s.inProgress.enter(ctx, set.entries)
 	defer leave()
+	inStore := storewait.Begin(&call)
 	// Fail the batches that would overtake one that must be retried.
 	if err := s.order.enforce(ctx, call, req, s.txns.coordinator, set.entries); err != nil {
 		return nil, err
@@ -178,6 +180,7 @@ func (s server) produce(ctx context.Context, call handler.Call, req *kmsg.Produc
 		ctx = recompress.WithFetchLimit(ctx, c.copyLimit)
 	}
 	s.append(ctx, req.Version, set.entries)
+	inStore.End()
 	call.AwaitTurn() // wait for the connection's earlier requests, to record results in request order
 	if req.Acks == 0 {
 		return nil, set.firstFailure()

@@ -21,6 +21,7 @@ import (
 	"github.com/iggykafka/gateway/core/settings"
 	"github.com/iggykafka/gateway/core/topicadmin"
 	"github.com/iggykafka/gateway/internal/groups/groupapi"
+	"github.com/iggykafka/gateway/internal/requests/storewait"
 	"github.com/iggykafka/gateway/internal/topics/lookup"
 	"github.com/iggykafka/gateway/internal/transactions/txnapi"
 	"github.com/iggykafka/gateway/internal/util/lists"
@@ -74,6 +75,7 @@ func (c committer) commit(ctx context.Context, call handler.Call, req *kmsg.TxnO
 	if len(offsets) == 0 {
 		return resp, nil
 	}
+	inStore := storewait.Begin(&call)
 	code := c.txns.CommitOffsets(ctx, transaction.OffsetsRequest{
 		ID:            req.TransactionalID,
 		Producer:      transaction.Producer{ID: req.ProducerID, Epoch: req.ProducerEpoch},
@@ -85,6 +87,7 @@ func (c committer) commit(ctx context.Context, call handler.Call, req *kmsg.TxnO
 		SelfAssigned:  c.groupsInMemory && req.MemberID == "" && c.checkCommit(ctx, req, offsets) == coordinator.None,
 		CheckMember:   func(ctx context.Context) transaction.Code { return transaction.Code(c.checkMember(ctx, req, offsets)) },
 	})
+	inStore.End()
 	for _, to := range codes {
 		// txnapi.Errors says which newer error codes the client knows. AddCode replaces the codes
 		// that it does not know. It also replaces POLICY_VIOLATION, which clients treat as fatal,
