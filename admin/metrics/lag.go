@@ -54,7 +54,7 @@ type liveGroups struct {
 
 // lagsOf computes the lag of every group, the most recently used first. Partitions without a commit
 // come last and have their own limit, so that they never displace the others.
-func lagsOf(ctx context.Context, s store, shares shares, live liveGroups, topics []backend.Topic, max int) (out lags, err error) {
+func lagsOf(ctx context.Context, s store, shares shares, live liveGroups, used *recency, topics []backend.Topic, max int) (out lags, err error) {
 	if max == 0 {
 		return out, nil
 	}
@@ -70,7 +70,7 @@ func lagsOf(ctx context.Context, s store, shares shares, live liveGroups, topics
 		groups = slices.Compact(slices.Sorted(slices.Values(slices.Concat(groups, shareGroups))))
 	}
 	types := live.types(ctx)
-	groups = byRecentUse(ctx, s, types, groups)
+	groups = used.order(ctx, s, types, groups)
 	scan := newLagScan(s, topics, max)
 	committed := scan.reader(ctx, groups, func(group string) (positions, error) { return scan.committed(ctx, group) })
 	out.committed, err = scan.collect(ctx, groups, func(group string) ([]series, error) {
@@ -133,7 +133,7 @@ type found struct {
 }
 
 // find scans the store.
-func find(ctx context.Context, s store, shares shares, live liveGroups, seriesMax int) found {
+func find(ctx context.Context, s store, shares shares, live liveGroups, used *recency, seriesMax int) found {
 	f := found{at: time.Now(), cluster: topology.IsController(topology.GatewaysOf(s))}
 	topics, err := s.AllTopics(ctx)
 	f.topics = len(topics)
@@ -145,7 +145,7 @@ func find(ctx context.Context, s store, shares shares, live liveGroups, seriesMa
 		f.dir = &dir
 	}
 	if err == nil && f.cluster {
-		f.lags, err = lagsOf(ctx, s, shares, live, topics, seriesMax)
+		f.lags, err = lagsOf(ctx, s, shares, live, used, topics, seriesMax)
 	}
 	f.err, f.lags.text = err, f.lags.encode()
 	f.took = time.Since(f.at)

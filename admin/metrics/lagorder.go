@@ -3,9 +3,12 @@ package metrics
 import (
 	"context"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/iggykafka/gateway/coordinator"
+	"github.com/iggykafka/gateway/core/backend"
+	"github.com/iggykafka/gateway/internal/util/lists"
 )
 
 // orderTimeout limits the list of groups, and the search for their latest commits, to leave most of a scan's time for the lags.
@@ -30,25 +33,82 @@ func (l liveGroups) types(ctx context.Context) map[string]string {
 	return types
 }
 
-// byRecentUse returns the groups with members first, and then the others by their latest commit.
-// A group whose commits were not read in time counts as the oldest.
-func byRecentUse(ctx context.Context, s store, live map[string]string, groups []string) []string {
-	used := make(map[string]time.Time, len(groups))
-	reading, cancel := context.WithTimeout(ctx, orderTimeout)
+// recency remembers when each group was last used. Reading the commits of thousands of groups takes
+// too long for one scan, so each scan reads some, and the next one continues from there. The zero
+// value knows no group. It is not safe for concurrent use.
+type recency struct {
+	uses map[string]*use
+	next string // the group whose commits are read next
+}
+
+// use is what the scans have seen of one group. A time that is unknown is zero.
+type use struct {
+	group      string
+	committed  time.Time // its latest commit
+	hadMembers time.Time // the last scan at which it had members, or inUse
+}
+
+func (u *use) latest() time.Time {
+	if u.committed.After(u.hadMembers) {
+		return u.committed
+	}
+	return u.hadMembers
+}
+
+// order takes the sorted names of all groups, and the live ones. It returns the groups with members
+// first, and then the others by their latest use. A group that no scan has read yet counts as the oldest.
+func (r *recency) order(ctx context.Context, s store, live map[string]string, groups []string) []string {
+	uses := r.keepOnly(groups)
+	r.readCommits(ctx, s, uses)
+	now := time.Now()
+	for _, u := range uses {
+		if _, hasMembers := live[u.group]; hasMembers {
+			u.hadMembers = inUse
+		} else if u.hadMembers.Equal(inUse) { // they have left since the last scan
+			u.hadMembers = now
+		}
+	}
+	slices.SortStableFunc(uses, func(a, b *use) int { return b.latest().Compare(a.latest()) })
+	return lists.Map(uses, func(u *use) string { return u.group })
+}
+
+// keepOnly forgets the deleted groups, and returns the uses of the others, in the same order.
+func (r *recency) keepOnly(groups []string) []*use {
+	known := r.uses
+	r.uses = make(map[string]*use, len(groups))
+	uses := make([]*use, len(groups))
+	for i, group := range groups {
+		uses[i] = known[group]
+		if uses[i] == nil {
+			uses[i] = &use{group: group}
+		}
+		r.uses[group] = uses[i]
+	}
+	return uses
+}
+
+// readCommits updates the times of the latest commits, until it has read all groups, its time is up
+// or a read fails. The next call begins after the failed group, so that it cannot hide the others.
+func (r *recency) readCommits(ctx context.Context, s store, byName []*use) {
+	ctx, cancel := context.WithTimeout(ctx, orderTimeout)
 	defer cancel()
-	for _, group := range groups {
-		committed, err := s.FetchOffsets(reading, group, nil)
-		if err != nil || reading.Err() != nil {
-			break
+	first, _ := slices.BinarySearchFunc(byName, r.next, func(u *use, group string) int { return strings.Compare(u.group, group) })
+	for i := first; i < first+len(byName) && ctx.Err() == nil; i++ {
+		u := byName[i%len(byName)]
+		r.next = byName[(i+1)%len(byName)].group
+		commits, err := s.FetchOffsets(ctx, u.group, nil)
+		if err != nil {
+			return
 		}
-		for _, c := range committed {
-			if c.CommitTime.After(used[group]) {
-				used[group] = c.CommitTime
-			}
+		u.committed = latestCommit(commits)
+	}
+}
+
+func latestCommit(commits map[backend.Partition]backend.CommittedOffset) (latest time.Time) {
+	for _, c := range commits {
+		if c.CommitTime.After(latest) {
+			latest = c.CommitTime
 		}
 	}
-	for group := range live {
-		used[group] = inUse
-	}
-	return slices.SortedStableFunc(slices.Values(groups), func(a, b string) int { return used[b].Compare(used[a]) })
+	return latest
 }

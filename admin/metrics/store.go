@@ -29,6 +29,7 @@ type stored struct {
 	mu     sync.Mutex
 	last   found
 	failed int
+	used   recency
 
 	topics, partitions, total, usable, omitted, took, errors *prometheus.Desc
 }
@@ -107,7 +108,7 @@ func (s *stored) look() (found, int, bool) {
 	if s.last.at.IsZero() || time.Since(s.last.at) >= s.config.LagInterval {
 		ctx, cancel := context.WithTimeout(ctx, storeTimeout)
 		defer cancel()
-		s.last = find(ctx, s.store, s.shares, s.live, s.config.LagSeriesMax)
+		s.last = find(ctx, s.store, s.shares, s.live, &s.used, s.config.LagSeriesMax)
 		if s.last.err != nil {
 			s.failed++
 		}
