@@ -66,7 +66,7 @@ func (p migratePromoted) table(t *table) {
 			details = append(details, "stale: it may keep keys that the source had deleted")
 		}
 		if topic.Deleted {
-			details = append(details, "deleted on the source")
+			details = append(details, "deleted or recreated on the source: reset the applications that keep state in it")
 		}
 		if len(topic.LeftAlone) > 0 { // groups whose offsets were not copied, because they were active on the target
 			details = append(details, "groups left alone, because they were active here: "+strings.Join(topic.LeftAlone, ", "))

@@ -47,7 +47,7 @@ type PromotedTopic struct {
 	LeftAlone []string `json:"groups_left_alone,omitempty"`
 	// Stale says that the target may have keys that the source had deleted.
 	Stale bool `json:"stale"`
-	// Deleted says that the source no longer had the topic.
+	// Deleted says that the source had deleted the topic, and perhaps recreated it. The commits may be ahead of its records.
 	Deleted bool `json:"deleted_on_source"`
 }
 

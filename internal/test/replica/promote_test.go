@@ -286,3 +286,25 @@ func TestSaveFailsUnlessItHasEverything(t *testing.T) {
 		require.Contains(t, output, "the source still gets records")
 	})
 }
+
+// The reset tool of Kafka Streams recreates a changelog. The replica then stops copying it, but not the commits.
+func TestPromoteNamesARecreatedTopicAsSoonAsACommitHasPassedIt(t *testing.T) {
+	embedded(t, func(t *testing.T, s *scene) {
+		s.write(s.source, "orders", 0, "one", "two", "three")
+		s.write(s.source, "drill", 0, "state of one")
+		s.commit(s.source, "orders", 1, "app")
+		s.start(s.replica)
+		s.awaitCopied(s.replica)
+
+		s.must(s.source, "topics delete drill")
+		s.must(s.source, "topics create drill")
+		s.write(s.source, "drill", 0, "state of three")
+		s.commit(s.source, "orders", 3, "app")
+		s.Await("the commit to be copied", func() bool { return s.committed(s.replica, "orders", "app") == 3 })
+		s.source.Kill()
+
+		out := s.migrate("promote")
+		require.Regexp(t, `(?m)^drill .* deleted or recreated on the source: reset the applications that keep state in it$`, out)
+		require.NotRegexp(t, `(?m)^orders .* recreated`, out)
+	})
+}

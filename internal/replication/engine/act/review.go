@@ -92,6 +92,11 @@ func (r *Run) reportEqualKeys(partition cluster.Partition) {
 // the mirrors' leader epochs first, because a group may switch to the target as soon as its commits are there, and
 // could rewind if it found a lower epoch.
 func (r *Run) reviewCommitsAndMirrors(ctx context.Context, snapshot *observe.Snapshot, settingsDue bool) error {
+	if snapshot.SameOffsets {
+		if err := r.recorder.storeDeletedTopics(ctx, snapshot); err != nil {
+			return err
+		}
+	}
 	r.mirrors.raiseLeaderEpochs(ctx, snapshot)
 	if err := r.commits.Sync(ctx, snapshot, r.jobs); err != nil {
 		return err

@@ -96,7 +96,7 @@ func (r recorder) commitStatusEntries(topic *observe.Topic, asOf time.Time, swit
 func isAheadOfClock(storedMs int64) bool { return storedMs > time.Now().UnixMilli() }
 
 // storeSourceSummary stores what the promote command needs to know of the source: the quotas that the target lacks, and
-// the ACLs and topics that the source has deleted. If the ACLs or quotas could not be read, their stored list stays.
+// the ACLs that the source has deleted. If the ACLs or quotas could not be read, their stored list stays.
 func (r recorder) storeSourceSummary(ctx context.Context, snapshot *observe.Snapshot, settings observe.Settings) error {
 	updated := snapshot.State.SourceSummary
 	if r.env.pair.Options.InGateway() { // an in-gateway replica sets all quotas itself
@@ -107,8 +107,19 @@ func (r recorder) storeSourceSummary(ctx context.Context, snapshot *observe.Snap
 	if settings.ACLs.Known() {
 		updated.DeletedACLs = settings.ACLs.Value.DescribeOnlyOnTarget()
 	}
-	updated.DeletedTopics = deletedTopics(snapshot)
 	if reflect.DeepEqual(updated, snapshot.State.SourceSummary) {
+		return nil
+	}
+	return r.env.pair.StateLog.Append(ctx, &updated)
+}
+
+// storeDeletedTopics stores which topics the source has deleted, and perhaps recreated. Their copies no longer hold the
+// commits back, so an application's commits may then pass the state that it keeps in such a topic. The promote command
+// must be able to say so, whenever the source is lost.
+func (r recorder) storeDeletedTopics(ctx context.Context, snapshot *observe.Snapshot) error {
+	updated := snapshot.State.SourceSummary
+	updated.DeletedTopics = deletedTopics(snapshot)
+	if slices.Equal(updated.DeletedTopics, snapshot.State.SourceSummary.DeletedTopics) {
 		return nil
 	}
 	return r.env.pair.StateLog.Append(ctx, &updated)
