@@ -64,7 +64,7 @@ type Config struct {
 	// also limits the stored state of a group's members to 12 MiB.
 	MaxRosterBytes int64 `koanf:"max_roster_bytes"`
 	// MemoryBudget is the maximum size of the state of all groups together (default
-	// 256MiB).
+	// 256MiB). The durable coordinator accepts no new group once seven eighths of it are used.
 	MemoryBudget int64 `koanf:"memory_budget"`
 	// RetainClientIdentity controls whether each member's client ID and host are kept
 	// and returned by DescribeGroups: true, false or auto (default auto: true with the

@@ -13,6 +13,8 @@ import (
 	"github.com/iggykafka/gateway/coordinator/transaction"
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/internal/groups/offsetsview"
+	"github.com/iggykafka/gateway/internal/health/fullness"
+	"github.com/iggykafka/gateway/internal/health/fullness/fullnessmetric"
 	"github.com/iggykafka/gateway/internal/scaleout/topology"
 	"github.com/iggykafka/gateway/internal/topics/traffic"
 )
@@ -43,6 +45,12 @@ func provide(lc fx.Lifecycle, c Config, r *prometheus.Registry, groups coordinat
 	err := errors.Join(r.Register(s), r.Register(newGroups(survey.LiveGroups(groups))), r.Register(newTopicTraffic(meter, c.TrafficTopicsMax, &s.gate)))
 	if opt.Transactions != nil {
 		err = errors.Join(err, r.Register(newTransactions(opt.Transactions, b, &s.gate)))
+	}
+	if limited, ok := coordinator.As[fullness.Reporter](groups); ok {
+		err = errors.Join(err, r.Register(fullnessmetric.New(limited, fullness.GroupMemory, fullness.Groups)))
+	}
+	if limited, ok := backend.As[fullness.Reporter](b); ok {
+		err = errors.Join(err, r.Register(fullnessmetric.New(limited, fullness.CommittedOffsets)))
 	}
 	if gateways := topology.GatewaysOf(b); gateways != nil {
 		err = errors.Join(err, r.Register(newScaleOut(gateways, s.store, &s.gate)))

@@ -8,6 +8,7 @@ import (
 	"github.com/iggykafka/gateway/coordinator"
 	"github.com/iggykafka/gateway/coordinator/host"
 	"github.com/iggykafka/gateway/coordinator/internal/machine"
+	"github.com/iggykafka/gateway/internal/health/fullness"
 )
 
 // This file passes each call on to c.host, which runs the groups in memory. Most calls first check
@@ -94,6 +95,14 @@ func (c *Coordinator) History(ctx context.Context, group string) []coordinator.R
 
 // Count returns totals for all groups; see [coordinator.Counter].
 func (c *Coordinator) Count() coordinator.Counts { return c.host.Count() }
+
+// Fullness is [host.Host.Fullness]. It returns nothing until the groups are loaded.
+func (c *Coordinator) Fullness() fullness.Ratios {
+	if !c.ready.Load() {
+		return nil
+	}
+	return c.host.Fullness()
+}
 
 // ConsumerHeartbeat implements [coordinator.ConsumerGroups].
 func (c *Coordinator) ConsumerHeartbeat(ctx context.Context, r coordinator.ConsumerHeartbeatRequest) coordinator.ConsumerHeartbeatResult {

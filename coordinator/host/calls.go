@@ -41,13 +41,14 @@ func (c *Host) Join(ctx context.Context, r coordinator.JoinRequest) coordinator.
 func (c *Host) join(join group.Join) pendingCall {
 	r := join.Request
 	var e *entry
+	var reached limit
 	if r.MemberID != "" {
 		if e = c.lockGroup(r.Group); e == nil {
 			return c.respondAbsent(r.Group, join)
 		}
-	} else if e = c.lockOrCreateGroup(r.Group); e == nil {
+	} else if e, reached = c.lockOrCreateGroup(r.Group); e == nil {
 		refusal := coordinator.JoinResult{Code: coordinator.CoordinatorNotAvailable}
-		return pendingCall{ready: true, effect: group.Effect{Join: refusal}, atMaxGroups: true}
+		return pendingCall{ready: true, effect: group.Effect{Join: refusal}, notCreated: reached}
 	}
 	if r.MemberID == "" {
 		c.convertEmptyToClassic(e) // a classic member may take over an empty streams group
@@ -121,10 +122,10 @@ func (c *Host) commitByNonMember(r coordinator.HeartbeatRequest) pendingCall {
 	if reserved.Bytes == 0 {
 		return pendingCall{ready: true, effect: refusal}
 	}
-	e := c.lockOrCreateGroup(r.Group)
+	e, reached := c.lockOrCreateGroup(r.Group)
 	if e == nil {
 		c.totals.add(group.Usage{Bytes: -reserved.Bytes}) // gives the reservation back
-		return pendingCall{ready: true, effect: refusal, atMaxGroups: true}
+		return pendingCall{ready: true, effect: refusal, notCreated: reached}
 	}
 	return c.stepAndUnlock(e, reserved, func(n group.Call) group.Event { commit.Call = n; return commit })
 }

@@ -125,8 +125,9 @@ func (c *Host) lockForHeartbeat(h *consumer.Heartbeat) (*entry, *consumer.Group,
 		response, _ := c.newMachine(id).Heartbeat(c.clock.Now(), *h)
 		return nil, nil, response.ConsumerHeartbeatResult
 	} else if e == nil {
-		if e = c.lockOrCreateGroup(id); e == nil {
-			return nil, nil, consumerRefusal(machine.Refuse(coordinator.CoordinatorNotAvailable, string(tooManyGroups)))
+		var reached limit
+		if e, reached = c.lockOrCreateGroup(id); e == nil {
+			return nil, nil, consumerRefusal(machine.Refuse(coordinator.CoordinatorNotAvailable, string(reached)))
 		}
 	}
 	// The ID may belong to a share or streams group. Apply that group's timeouts first: if all its

@@ -68,19 +68,19 @@ func (c *Host) relock(id string, e *entry) *entry {
 	return c.lockGroup(id)
 }
 
-// lockOrCreateGroup returns a group's locked entry, and creates it if necessary. It returns nil if that
-// would exceed groups.max_groups.
-func (c *Host) lockOrCreateGroup(id string) *entry {
+// lockOrCreateGroup returns a group's locked entry, and creates it if necessary. If a limit allows no
+// new group, it returns nil and that limit.
+func (c *Host) lockOrCreateGroup(id string) (*entry, limit) {
 	for {
 		if e := c.lockGroup(id); e != nil {
-			return e
+			return e, ""
 		}
 		e := &entry{id: id, machine: c.newMachine(id), downtime: c.downtime()}
 		e.mu.Lock() // before the entry is in the map, so that no other call sees the group empty
 		c.mu.Lock()
 		_, exists := c.groups[id]
-		full := len(c.groups) >= c.cfg.MaxGroups
-		if !exists && !full {
+		reached := c.limitOnNewGroups()
+		if !exists && reached == "" {
 			c.groups[id] = e
 			c.recordMapChange()
 		}
@@ -88,12 +88,27 @@ func (c *Host) lockOrCreateGroup(id string) *entry {
 		switch {
 		case exists:
 			e.mu.Unlock()
-		case full:
-			return nil
+		case reached != "":
+			return nil, reached
 		default:
-			return e
+			return e, ""
 		}
 	}
+}
+
+// limitOnNewGroups returns the limit that allows no new group, or "". The caller holds c.mu.
+//
+// Persistent groups outlive their members, so a job that takes a new group ID for each run can use
+// up the memory budget. Its last eighth is therefore kept for the existing groups, which shrink when
+// their members stop, and must be able to grow again when those return.
+func (c *Host) limitOnNewGroups() limit {
+	switch {
+	case len(c.groups) >= c.cfg.MaxGroups:
+		return tooManyGroups
+	case c.persister != nil && c.totals.bytes.Load() >= c.cfg.MemoryBudget-c.cfg.MemoryBudget/8:
+		return nearMemoryBudget
+	}
+	return ""
 }
 
 // finishAndUnlock calls [Host.afterStep] for a locked entry, and then unlocks it.
@@ -210,8 +225,8 @@ func (c *Host) tickAndUnlock(e *entry) {
 type pendingCall struct {
 	ready  bool         // the response is available
 	effect group.Effect // the response, if ready is true
-	// atMaxGroups is set if the response is a refusal, because the group could not be created.
-	atMaxGroups bool
+	// notCreated is the limit that has kept the group from being created, if any. The response is then a refusal.
+	notCreated limit
 
 	entry    *entry
 	call     group.Call
@@ -222,8 +237,8 @@ type pendingCall struct {
 func (p pendingCall) refusedBy() limit {
 	const refused = coordinator.CoordinatorNotAvailable
 	switch {
-	case p.atMaxGroups:
-		return tooManyGroups
+	case p.notCreated != "":
+		return p.notCreated
 	case p.ready && (p.effect.Code == refused || p.effect.Join.Code == refused || p.effect.Sync.Code == refused):
 		return atCapacity
 	}

@@ -12,6 +12,7 @@ import (
 
 	"github.com/iggykafka/gateway/coordinator"
 	"github.com/iggykafka/gateway/internal/health/cause"
+	"github.com/iggykafka/gateway/internal/health/fullness"
 )
 
 // creations are the requests that create the group "new".
@@ -55,7 +56,7 @@ func TestRefusalNamesItsLimitOnceAMinute(t *testing.T) {
 			}
 			t.Run(key+"/"+name, func(t *testing.T) {
 				synctest.Test(t, func(t *testing.T) {
-					c, logs := observed(t, quick(), 5*time.Minute, WithPersistence(func(context.Context, string, []byte) error { return nil }))
+					c, logs := observed(t, quick(), 5*time.Minute, WithPersistence(saveNothing))
 					defer c.Close(t.Context())
 					lower(c)
 					for range 9 {
@@ -81,4 +82,66 @@ func TestLimitIsNotLoggedIfASweepFreesCapacity(t *testing.T) {
 		require.Equal(t, coordinator.None, creations["join"](t.Context(), c))
 		require.Zero(t, logs.FilterMessageSnippet("is reached").Len())
 	})
+}
+
+func saveNothing(context.Context, string, []byte) error { return nil }
+
+func TestLastEighthOfTheMemoryBudgetIsForExistingGroups(t *testing.T) {
+	const budget = 8_000_000
+	for name, create := range creations {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				cfg := quick()
+				cfg.MemoryBudget = budget
+				c, logs := observed(t, cfg, 5*time.Minute, WithPersistence(saveNothing))
+				defer c.Close(t.Context())
+				c.totals.bytes.Store(budget / 8 * 7)
+
+				ctx := cause.WithNotes(t.Context())
+				require.Equal(t, coordinator.CoordinatorNotAvailable, create(ctx, c))
+				require.ErrorIs(t, cause.Since(ctx, time.Now()), errNearMemoryBudget)
+				require.Equal(t, 1, logs.FilterMessageSnippet("seven eighths of groups.memory_budget").Len())
+				require.EqualValues(t, budget/8*7, c.totals.bytes.Load(), "a refusal keeps no reservation")
+
+				require.NoError(t, c.Restore("stored", nil))
+				require.Equal(t, coordinator.None, c.Join(ctx, newcomer("stored", "b")).Code, "a stored group loads, and can grow")
+
+				c.totals.bytes.Store(budget / 4 * 3)
+				require.Equal(t, coordinator.None, create(ctx, c))
+			})
+		})
+	}
+}
+
+func TestGroupsThatAreNotPersistentMayUseTheWholeMemoryBudget(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c, _ := observed(t, quick(), 5*time.Minute)
+		c.totals.bytes.Store(c.cfg.MemoryBudget / 16 * 15)
+		require.Equal(t, coordinator.None, creations["join"](t.Context(), c))
+	})
+}
+
+func TestFullnessCountsOnlyTheGroupsThatWillStay(t *testing.T) {
+	for _, persistent := range []bool{false, true} {
+		synctest.Test(t, func(t *testing.T) {
+			cfg := quick()
+			cfg.MaxGroups = 4
+			var options []Option
+			if persistent {
+				options = append(options, WithPersistence(saveNothing))
+			}
+			c, _ := observed(t, cfg, 10*time.Second, options...)
+			if persistent {
+				defer c.Close(t.Context())
+			}
+			want := fullness.Ratios{fullness.Groups: 0.25, fullness.GroupMemory: float64(c.Count().Bytes) / float64(cfg.MemoryBudget)}
+			require.Equal(t, want, c.Fullness())
+
+			time.Sleep(time.Minute) // the member's session expires
+			if !persistent {
+				want = fullness.Ratios{fullness.Groups: 0, fullness.GroupMemory: 0}
+			}
+			require.Equal(t, want, c.Fullness())
+		})
+	}
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/iggykafka/gateway/coordinator"
 	"github.com/iggykafka/gateway/coordinator/consumer"
 	"github.com/iggykafka/gateway/coordinator/group"
+	"github.com/iggykafka/gateway/internal/health/fullness"
 	"github.com/iggykafka/gateway/internal/util/lists"
 )
 
@@ -173,16 +174,44 @@ func (c *Host) Count() coordinator.Counts { return c.totals.count() }
 // FindAbandoned implements [coordinator.AbandonedFinder]. It returns the groups that still have
 // members although all their sessions have expired.
 func (c *Host) FindAbandoned() map[string]coordinator.Abandoned {
-	found, now := map[string]coordinator.Abandoned{}, c.clock.Now()
+	found := map[string]coordinator.Abandoned{}
+	for id, stats := range c.abandoned() {
+		found[id] = coordinator.Abandoned{State: stats.State, Members: stats.Usage.Members}
+	}
+	return found
+}
+
+// abandoned returns the stats of the groups that [Host.FindAbandoned] finds, by ID.
+func (c *Host) abandoned() map[string]group.Mark {
+	found, now := map[string]group.Mark{}, c.clock.Now()
 	for _, e := range c.entries() {
 		c.lockEntry(e)
 		if !e.removed && !e.machine.Idle() && e.machine.AllExpired(now) { // Idle: no members
-			stats := e.stats()
-			found[e.id] = coordinator.Abandoned{State: stats.State, Members: stats.Usage.Members}
+			found[e.id] = e.stats()
 		}
 		e.mu.Unlock()
 	}
 	return found
+}
+
+// Fullness returns how much of groups.max_groups and groups.memory_budget is used, for the gateway's
+// metrics. Unless groups are persistent, the abandoned ones do not count, because they are removed
+// before a limit refuses a request.
+func (c *Host) Fullness() fullness.Ratios {
+	c.mu.RLock()
+	groups := len(c.groups)
+	c.mu.RUnlock()
+	bytes := c.totals.bytes.Load()
+	if c.persister == nil {
+		for _, stats := range c.abandoned() {
+			groups--
+			bytes -= stats.Usage.Bytes
+		}
+	}
+	return fullness.Ratios{
+		fullness.Groups:      fullness.Of(max(groups, 0), c.cfg.MaxGroups),
+		fullness.GroupMemory: fullness.Of(max(bytes, 0), c.cfg.MemoryBudget),
+	}
 }
 
 // IDs returns the ids of all groups, in no order.

@@ -169,8 +169,9 @@ func attemptHeartbeat[M machine.Machine](
 	if e == nil && !joins {
 		return c.respondUnknownGroup(t, id, epoch), nil
 	} else if e == nil {
-		if e = c.lockOrCreateGroup(id); e == nil {
-			return machine.Refuse(coordinator.CoordinatorNotAvailable, string(tooManyGroups)), nil
+		var reached limit
+		if e, reached = c.lockOrCreateGroup(id); e == nil {
+			return machine.Refuse(coordinator.CoordinatorNotAvailable, string(reached)), nil
 		}
 	}
 	defer e.mu.Unlock()

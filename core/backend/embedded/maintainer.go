@@ -12,6 +12,7 @@ import (
 	"github.com/iggykafka/gateway/core/backend/embedded/internal/kv"
 	"github.com/iggykafka/gateway/core/backend/embedded/internal/partition"
 	"github.com/iggykafka/gateway/core/backend/embedded/internal/producers"
+	"github.com/iggykafka/gateway/core/backend/embedded/internal/state"
 	"github.com/iggykafka/gateway/core/backend/embedded/internal/storeerr"
 	"github.com/iggykafka/gateway/core/backend/embedded/internal/tasks"
 	"github.com/iggykafka/gateway/core/backend/embedded/internal/topics"
@@ -28,6 +29,7 @@ type maintainer struct {
 	shared            *durability.SharedLog
 	checkpoints       *partition.Checkpointer
 	producers         *producers.Budget
+	offsets           *state.Offsets
 	tasks             *tasks.Group
 	log               *zap.Logger
 	retention         *cleaner.Retention
@@ -40,7 +42,7 @@ type maintainer struct {
 }
 
 // start launches the background goroutines: one for compaction, one for the size limit, one for the
-// shared log, one for backups, and one for everything else.
+// shared log, one for backups, one for recounts of the committed offsets, and one for everything else.
 func (m *maintainer) start() {
 	select {
 	case <-m.wake: // work queued by recovery waits for the first tick
@@ -55,6 +57,7 @@ func (m *maintainer) start() {
 	m.tasks.Go(func() { m.compactor.Run(m.tasks.Context()) })
 	m.tasks.Go(func() { m.limiter.Run(m.tasks.Context()) })
 	m.tasks.Go(func() { m.shared.Run(m.tasks.Context()) })
+	m.offsets.StartRoutineRecounts()
 	if m.backups.MaxHeld > 0 {
 		backup.Serve(m.backups, m.tasks)
 	}

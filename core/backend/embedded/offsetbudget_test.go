@@ -12,6 +12,8 @@ import (
 
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/backend/embedded"
+	"github.com/iggykafka/gateway/internal/health/cause"
+	"github.com/iggykafka/gateway/internal/health/fullness"
 )
 
 // limited is a store with a topic of two partitions, and capacity for about
@@ -99,6 +101,19 @@ func TestOffsetsAreBounded(t *testing.T) {
 	used, err := l.store.OffsetBytes()
 	require.NoError(t, err)
 	require.LessOrEqual(t, used, int64(offsetLimit))
+}
+
+func TestFullStoreIsToldFromALargeCommit(t *testing.T) {
+	t.Parallel()
+	l := newLimited(t)
+	l.count(t)
+	err := l.commit(t, "large", 0, 1, strings.Repeat("m", offsetLimit))
+	require.ErrorIs(t, err, backend.ErrTooLarge)
+	require.False(t, cause.IsSharedLimit(err))
+
+	l.fillCompletely(t)
+	require.True(t, cause.IsSharedLimit(l.commit(t, "one too many", 0, 1, "")))
+	require.InDelta(t, 1, l.store.Fullness()[fullness.CommittedOffsets], 0.05)
 }
 
 // Repeated commits of an offset use no more capacity than one. Deleting a topic

@@ -12,6 +12,7 @@ import (
 	"github.com/iggykafka/gateway/core/backend/embedded/internal/storeerr"
 	"github.com/iggykafka/gateway/core/backend/embedded/internal/topics"
 	"github.com/iggykafka/gateway/core/backend/embedded/internal/volume"
+	"github.com/iggykafka/gateway/internal/health/fullness"
 	"github.com/iggykafka/gateway/internal/health/problem"
 )
 
@@ -22,8 +23,9 @@ type reporter struct {
 }
 
 var (
-	_ problem.Source = (*Store)(nil)
-	_ problem.Prober = (*Store)(nil)
+	_ problem.Source    = (*Store)(nil)
+	_ problem.Prober    = (*Store)(nil)
+	_ fullness.Reporter = (*Store)(nil)
 )
 
 const (
@@ -106,3 +108,6 @@ func (r *reporter) ProbeWrite(_ context.Context, id backend.Partition) error {
 	defer r.of.lifecycle.RUnlock()
 	return p.ProbeWrite()
 }
+
+// Fullness implements fullness.Reporter.
+func (r *reporter) Fullness() fullness.Ratios { return r.of.offsetBudget.Fullness() }

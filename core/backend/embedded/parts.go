@@ -73,7 +73,7 @@ func (s *Store) load(ctx context.Context, m *kv.DB) error {
 		retention: c.retention, retentionInterval: s.cfg.RetentionInterval, compactor: compactor,
 		limiter:   cleaner.NewLimiter(s.sizeLimit, compactor, s.limitReport),
 		backups:   &backup.Source{Dir: s.dir, Meta: m, Admin: c.admin, Now: s.opts.Now, MaxHeld: s.opts.BackupFiles},
-		producers: producerDeps.Budget, tasks: background, wake: wake, log: s.log,
+		producers: producerDeps.Budget, offsets: c.offsets, tasks: background, wake: wake, log: s.log,
 	}
 	s.components = *c
 

@@ -9,6 +9,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/iggykafka/gateway/core/backend"
+	"github.com/iggykafka/gateway/internal/health/cause"
+	"github.com/iggykafka/gateway/internal/health/fullness"
 )
 
 // Reads come from memory, so that consumers can go on while Iggy is away.
@@ -50,6 +52,8 @@ func TestOffsetsAreBounded(t *testing.T) {
 		err = commit(strconv.Itoa(groups), 0, 1)
 	}
 	require.ErrorIs(t, err, backend.ErrTooLarge)
+	require.True(t, cause.IsSharedLimit(err))
+	require.Equal(t, fullness.Ratios{fullness.CommittedOffsets: float64(f.Journal.Size()) / 2000}, f.Fullness())
 	require.Greater(t, groups, 10)
 	require.ErrorIs(t, commit("0", 1, 1), backend.ErrTooLarge, "another partition")
 	size := f.Journal.Size()

@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/iggykafka/gateway/core/backend"
+	"github.com/iggykafka/gateway/internal/health/fullness"
 	"github.com/iggykafka/gateway/internal/health/problem"
 )
 
@@ -15,6 +16,7 @@ var (
 	_ problem.Source       = (*Store)(nil)
 	_ problem.Prober       = (*Store)(nil)
 	_ problem.StartAuditor = (*Store)(nil)
+	_ fullness.Reporter    = (*Store)(nil)
 )
 
 // Outages implements problem.Source.
@@ -70,4 +72,16 @@ func (r reporter) ProbeWrite(ctx context.Context, id backend.Partition) error {
 		return problem.ErrUntested
 	}
 	return nil
+}
+
+// Fullness implements fullness.Reporter. Only the holder of the journal knows its size.
+func (r reporter) Fullness() fullness.Ratios {
+	if r.of.serving() != nil {
+		return nil
+	}
+	o := r.of.owner.Load()
+	if o == nil {
+		return nil
+	}
+	return o.groups.Fullness()
 }

@@ -58,6 +58,20 @@ type byClient struct{ error }
 
 func (e byClient) Unwrap() error { return e.error }
 
+// BySharedLimit marks an error that looks like a client's mistake, but whose cause is a limit that
+// all clients together have reached.
+func BySharedLimit(err error) error { return bySharedLimit{err} }
+
+// IsSharedLimit reports whether an error has the mark of [BySharedLimit].
+func IsSharedLimit(err error) bool {
+	_, marked := errors.AsType[bySharedLimit](err)
+	return marked
+}
+
+type bySharedLimit struct{ error }
+
+func (e bySharedLimit) Unwrap() error { return e.error }
+
 // Redact returns an error that reads like public, and in which [Full] finds the one for operators.
 func Redact(full, public error) error { return redacted{public, full} }
 

@@ -58,7 +58,7 @@ func (m *callMonitor) observe(ctx context.Context, c *call, err error) {
 	}
 	v, err := judgeCall(ctx, err, m.now()-c.began, m.decorated)
 	switch {
-	case v == failed:
+	case v == failed, cause.IsSharedLimit(err):
 		cause.Note(ctx, err)
 	case v == unexplained, errors.Is(err, backend.ErrMirror): // a probe decides the first, and the second is intended
 		cause.Note(ctx, cause.ByClient(err))

@@ -158,6 +158,7 @@ func (m *clientMonitor) judgeResponse(c call, e *problem.Exchange, noted error, 
 		switch v := judgeCode(c.op, p.code); {
 		case v == succeeded:
 			return m.tracker.tracks(c.op), nil
+		case cause.IsSharedLimit(noted): // its code is also that of a request that is too large by itself
 		case v == refused, !blameless, p.message == problem.AwaitsEarlierBatch:
 			return false, nil
 		case v == unexplained && (c.op == opProduce || c.op == opOtherRequests): // these clients do not retry it

@@ -127,6 +127,16 @@ func (e exchange) appending(err error) exchange {
 	return e
 }
 
+// committing is like appending, for a commit.
+func (e exchange) committing(err error) exchange {
+	e.during = func(ctx context.Context, s scene) {
+		s.inject(failing(err))
+		_ = s.CommitOffsets(ctx, "billing", nil) // the exchange has the response
+		s.heal()
+	}
+	return e
+}
+
 func (e exchange) leftAfter(took, waited time.Duration) exchange {
 	e.Took, e.Waited = took, waited
 	e.left = true
@@ -183,6 +193,7 @@ func TestResponsesThatAreProblems(t *testing.T) {
 		{answered(new(kmsg.ConsumerGroupHeartbeatRequest), &kmsg.ConsumerGroupHeartbeatResponse{ErrorCode: 15, ErrorMessage: full}, unavailable), groupsFail + "COORDINATOR_NOT_AVAILABLE: Full."},
 		{answered(new(kmsg.ShareGroupHeartbeatRequest), &kmsg.ShareGroupHeartbeatResponse{ErrorCode: 15, ErrorMessage: full}, unavailable), groupsFail + "COORDINATOR_NOT_AVAILABLE: Full."},
 		{answered(new(kmsg.StreamsGroupHeartbeatRequest), &kmsg.StreamsGroupHeartbeatResponse{ErrorCode: 15, ErrorMessage: full}, unavailable), groupsFail + "COORDINATOR_NOT_AVAILABLE: Full."},
+		{told(new(kmsg.OffsetCommitRequest), kerr.InvalidCommitOffsetSize).committing(cause.BySharedLimit(backend.ErrTooLarge)), groupsFail + "INVALID_COMMIT_OFFSET_SIZE: too large"},
 		{told(new(kmsg.EndTxnRequest), kerr.ConcurrentTransactions), transactionsFail + "CONCURRENT_TRANSACTIONS"},
 		{told(&kmsg.CreateTopicsRequest{TimeoutMillis: 1000}, kerr.NotController), othersFail + "NOT_CONTROLLER"},
 	} {
@@ -265,6 +276,7 @@ func TestResponsesThatAreNoProblem(t *testing.T) {
 		"middleware's refusal":       produced(kerr.UnknownServerError),
 		"a decorator's refusal":      unacknowledged(errStrange).appending(errStrange),
 		"a mirror":                   produced(kerr.NotEnoughReplicas).appending(backend.ErrMirror),
+		"a commit that is too large": told(new(kmsg.OffsetCommitRequest), kerr.InvalidCommitOffsetSize).committing(backend.ErrTooLarge),
 		"a skipped batch":            producedTo("orders", 1, kerr.NotEnoughReplicas, problem.AwaitsEarlierBatch),
 		"an invented topic":          producedTo("invented", 0, kerr.NotEnoughReplicas, ""),
 		"an invented partition":      producedTo("orders", 2, kerr.NotEnoughReplicas, ""),

@@ -18,6 +18,8 @@ import (
 	"github.com/iggykafka/gateway/core/sasl"
 	"github.com/iggykafka/gateway/core/security"
 	"github.com/iggykafka/gateway/core/server"
+	"github.com/iggykafka/gateway/internal/health/fullness"
+	"github.com/iggykafka/gateway/internal/health/fullness/fullnessmetric"
 	"github.com/iggykafka/gateway/internal/health/problem"
 	"github.com/iggykafka/gateway/internal/plugins/chain"
 	"github.com/iggykafka/gateway/internal/program/devmode"
@@ -196,7 +198,11 @@ func attach(p params) error {
 		background.Stop()
 		return state.Close(ctx)
 	}))
-	return l.metrics.Register(p.Metrics)
+	if p.Metrics == nil {
+		return nil
+	}
+	limits := fullnessmetric.New(state, fullness.RegistryVersions, fullness.RegistryBytes)
+	return errors.Join(l.metrics.Register(p.Metrics), p.Metrics.Register(limits))
 }
 
 // rejoins reports whether the graph is stopping because another one will take over its Endpoint.

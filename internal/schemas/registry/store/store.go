@@ -24,6 +24,7 @@ import (
 	"golang.org/x/sync/semaphore"
 
 	"github.com/iggykafka/gateway/core/backend"
+	"github.com/iggykafka/gateway/internal/health/fullness"
 	"github.com/iggykafka/gateway/internal/schemas"
 	"github.com/iggykafka/gateway/internal/schemas/registry/catalog"
 	"github.com/iggykafka/gateway/internal/util/backoff"
@@ -111,6 +112,15 @@ func (s *Store) Closed() bool { return s.closed.Load() }
 
 // Cached returns the catalog as it was last read. It does no I/O, and suffices to find a known ID.
 func (s *Store) Cached() *catalog.Catalog { return s.current.Load().catalog }
+
+// Fullness implements fullness.Reporter. It returns nothing until the topic exists and has been read.
+func (s *Store) Fullness() fullness.Ratios {
+	state := s.current.Load()
+	if state.topic == uuid.Nil {
+		return nil
+	}
+	return state.catalog.Fullness()
+}
 
 // Current returns a catalog that has every acknowledged write. It waits out a change of leader.
 func (s *Store) Current(ctx context.Context) (*catalog.Catalog, error) {

@@ -19,6 +19,7 @@ import (
 	"github.com/iggykafka/gateway/core/record"
 	"github.com/iggykafka/gateway/core/record/recordtest"
 	"github.com/iggykafka/gateway/core/topicconfig"
+	"github.com/iggykafka/gateway/internal/health/fullness"
 	"github.com/iggykafka/gateway/internal/schemas/registry/catalog"
 	"github.com/iggykafka/gateway/internal/schemas/registry/store"
 	"github.com/iggykafka/gateway/internal/storage"
@@ -118,6 +119,19 @@ func current(t testing.TB, s *store.Store) *catalog.Catalog {
 	c, err := s.Current(t.Context())
 	require.NoError(t, err)
 	return c
+}
+
+func TestFullnessFallsOnlyWithAPermanentDeletion(t *testing.T) {
+	topic := new(fakeTopic)
+	s := topic.gateway()
+	register(t, s, 1)
+	require.Empty(t, topic.gateway().Fullness(), "this one has not read the topic")
+	require.NoError(t, deleteSubject(t.Context(), s, "s1", false))
+	require.Equal(t, 1.0/100_000, s.Fullness()[fullness.RegistryVersions])
+	require.Equal(t, float64(len(numbered(1).Text))/(256<<20), s.Fullness()[fullness.RegistryBytes])
+
+	require.NoError(t, deleteSubject(t.Context(), s, "s1", true))
+	require.Equal(t, fullness.Ratios{fullness.RegistryVersions: 0, fullness.RegistryBytes: 0}, s.Fullness())
 }
 
 func TestDeletedIDIsNeverReused(t *testing.T) {

@@ -11,6 +11,9 @@ import (
 	"github.com/iggykafka/gateway/core/backend/embedded/internal/kv"
 	"github.com/iggykafka/gateway/core/backend/embedded/internal/schema"
 	"github.com/iggykafka/gateway/core/backend/embedded/internal/storeerr"
+	"github.com/iggykafka/gateway/internal/health/cause"
+	"github.com/iggykafka/gateway/internal/health/fullness"
+	"github.com/iggykafka/gateway/internal/util/tasks"
 )
 
 // This file limits the total size of the offsets that consumer groups have committed.
@@ -19,6 +22,7 @@ import (
 // store therefore keeps an estimate that errs on the high side. Each commit adds to the estimate
 // (it is "charged"), and nothing is subtracted when an offset is overwritten or deleted. When the
 // estimate gets close to the limit, a background scan (a "recount") replaces it with the real size.
+// A recount also runs every few minutes, because only its result shows how full the store is.
 
 // MaxOffsetsBytes bounds the total size of committed offsets, keys and values, in
 // bytes. Clients choose group names freely, so without expiry offsets could
@@ -39,6 +43,12 @@ const (
 	recountPauseFactor = 10
 	// pauseAfterFailedRecount is the minimum pause after a failed recount.
 	pauseAfterFailedRecount = time.Minute
+	// routinePause is the minimum pause before a recount that no commit needs.
+	routinePause = 2 * time.Minute
+	// routinePauseFactor is like recountPauseFactor, and limits those recounts to 1% of a processor.
+	routinePauseFactor = 100
+	// routineCheckInterval is how often the store checks whether such a recount is due.
+	routineCheckInterval = 15 * time.Second
 )
 
 // Budget holds the estimated size of the committed offsets, and decides whether a commit fits
@@ -62,6 +72,8 @@ type Budget struct {
 	// nextRecount is the earliest time of the next recount, so that a full store does not
 	// recount continuously.
 	nextRecount time.Time
+	// nextRoutine is when a recount is due even if no commit needs one.
+	nextRoutine time.Time
 }
 
 // NewBudget returns a budget of limit bytes. Until the first recount, it accepts a sixteenth of that.
@@ -75,6 +87,29 @@ func (b *Budget) Counted() bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	return b.counted >= 0 && !b.counting
+}
+
+// Fullness returns how much of the limit the last recount found in use, and nothing before the first.
+func (b *Budget) Fullness() fullness.Ratios {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if b.counted < 0 {
+		return nil
+	}
+	return fullness.Ratios{fullness.CommittedOffsets: fullness.Of(b.counted, b.limit)}
+}
+
+// refusal returns the error for a commit that does not fit. If the last recount found the store
+// nearly full, the cause is not the size of this commit.
+func (b *Budget) refusal() error {
+	err := fmt.Errorf("%w: committed offsets have reached the limit of %d bytes, so commits for new groups or partitions "+
+		"or with longer metadata are rejected; delete unused groups", backend.ErrTooLarge, b.limit)
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if b.counted >= b.threshold {
+		return cause.BySharedLimit(err)
+	}
+	return err
 }
 
 // take charges a commit to the budget, and reports whether the commit fits. size is the total size
@@ -126,6 +161,17 @@ func (b *Budget) recountDue(rejected bool) bool {
 	return true
 }
 
+// routineRecountDue reports whether the last recount is old. If it returns true, the caller must call recount.
+func (b *Budget) routineRecountDue() bool {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if b.counting || time.Now().Before(b.nextRoutine) {
+		return false
+	}
+	b.counting = true
+	return true
+}
+
 // recount calls count to measure the real size, and corrects the estimate with the result. Commits
 // continue meanwhile.
 func (b *Budget) recount(count func() (int64, error)) error {
@@ -134,7 +180,8 @@ func (b *Budget) recount(count func() (int64, error)) error {
 	b.mu.Unlock()
 	began := time.Now()
 	actual, err := count()
-	wait := recountPauseFactor * time.Since(began)
+	took := time.Since(began)
+	wait := recountPauseFactor * took
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if err != nil {
@@ -144,6 +191,7 @@ func (b *Budget) recount(count func() (int64, error)) error {
 		b.counted = actual
 	}
 	b.counting, b.nextRecount = false, time.Now().Add(wait)
+	b.nextRoutine = time.Now().Add(max(routinePause, routinePauseFactor*took))
 	return err
 }
 
@@ -162,16 +210,31 @@ func (o *Offsets) CountOffsets(quit <-chan struct{}) (size int64, err error) {
 	return size, err
 }
 
-// recountOffsets starts a recount in a background goroutine, which gives up when the store closes
-// or reopens.
-func (o *Offsets) recountOffsets() {
+// StartRoutineRecounts recounts every few minutes, until the store closes or reopens.
+func (o *Offsets) StartRoutineRecounts() {
 	budget := o.Budget
 	o.tasks.Go(func() {
-		err := budget.recount(func() (int64, error) { return o.Counter(o.tasks.Context().Done()) })
-		if err != nil && !errors.Is(err, kv.ErrStopScan) {
-			o.log.Warn("cannot measure the size of committed offsets; will retry", storeerr.Field(err))
-		}
+		tasks.Every(o.tasks.Context(), routineCheckInterval, func() bool {
+			if budget.routineRecountDue() {
+				o.recount(budget, o.CountOffsets)
+			}
+			return true
+		})
 	})
+}
+
+// recountOffsets starts a recount in a background goroutine.
+func (o *Offsets) recountOffsets() {
+	budget := o.Budget
+	o.tasks.Go(func() { o.recount(budget, o.Counter) })
+}
+
+// recount gives up when the store closes or reopens.
+func (o *Offsets) recount(budget *Budget, counter func(quit <-chan struct{}) (int64, error)) {
+	err := budget.recount(func() (int64, error) { return counter(o.tasks.Context().Done()) })
+	if err != nil && !errors.Is(err, kv.ErrStopScan) {
+		o.log.Warn("cannot measure the size of committed offsets; will retry", storeerr.Field(err))
+	}
 }
 
 // offsetChange is the key and new value of a committed offset. A nil value
@@ -202,8 +265,7 @@ func (o *Offsets) admit(ctx context.Context, changes []offsetChange) error {
 		o.recountOffsets()
 	}
 	if !fits {
-		return fmt.Errorf("%w: committed offsets have reached the limit of %d bytes, so commits for new groups or partitions "+
-			"or with longer metadata are rejected; delete unused groups", backend.ErrTooLarge, o.Budget.limit)
+		return o.Budget.refusal()
 	}
 	return nil
 }

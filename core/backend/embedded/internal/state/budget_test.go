@@ -9,6 +9,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 	"go.uber.org/goleak"
+
+	"github.com/iggykafka/gateway/internal/health/fullness"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -173,4 +175,33 @@ func TestSlowRecountThatFailsGetsALongPause(t *testing.T) {
 		time.Sleep(time.Nanosecond)
 		require.True(t, b.recountDue(true))
 	})
+}
+
+func TestFullnessIsThatOfTheLastRecount(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := NewBudget(1600)
+		require.Empty(t, b.Fullness())
+		require.NoError(t, b.recount(func() (int64, error) { return 400, nil }))
+		require.True(t, b.add(1000, b.limit), "overwrites raise only the estimate")
+		require.Error(t, b.recount(func() (int64, error) { return 0, errors.New("disk") }))
+		require.Equal(t, fullness.Ratios{fullness.CommittedOffsets: 0.25}, b.Fullness())
+	})
+}
+
+func TestRoutineRecountsTakeAHundredthOfAProcessor(t *testing.T) {
+	for took, pause := range map[time.Duration]time.Duration{time.Millisecond: 2 * time.Minute, 3 * time.Second: 5 * time.Minute} {
+		synctest.Test(t, func(t *testing.T) {
+			b := NewBudget(1600)
+			require.True(t, b.routineRecountDue())
+			require.False(t, b.routineRecountDue(), "one at a time")
+			require.NoError(t, b.recount(func() (int64, error) {
+				time.Sleep(took)
+				return 0, nil
+			}))
+			time.Sleep(pause - 1)
+			require.False(t, b.routineRecountDue())
+			time.Sleep(time.Nanosecond)
+			require.True(t, b.routineRecountDue())
+		})
+	}
 }

@@ -13,6 +13,8 @@ import (
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/backend/iggy/journal"
 	"github.com/iggykafka/gateway/core/backend/offsetvalue"
+	"github.com/iggykafka/gateway/internal/health/cause"
+	"github.com/iggykafka/gateway/internal/health/fullness"
 )
 
 // DefaultMaxBytes is the journal size at which it accepts no more committed offsets. The
@@ -75,6 +77,11 @@ func (g *Groups) AdmitOffsets(ctx context.Context, group string, commits []backe
 	return journal.CheckSize(changes)
 }
 
+// Fullness returns how much of the limit on committed offsets is used. All metadata counts towards it.
+func (g *Groups) Fullness() fullness.Ratios {
+	return fullness.Ratios{fullness.CommittedOffsets: fullness.Of(g.store.Size(), g.maxBytes)}
+}
+
 // offsetChanges returns the changes that store commits, or backend.ErrTooLarge.
 func (g *Groups) offsetChanges(ctx context.Context, group string, commits []backend.Commit) ([]journal.Change, error) {
 	full := g.store.Size() >= backend.OffsetLimitFor(ctx, g.maxBytes)
@@ -93,8 +100,9 @@ func (g *Groups) offsetChanges(ctx context.Context, group string, commits []back
 		}
 		value := offsetvalue.Encode(c.CommittedOffset)
 		if full && len(value) > len(before) {
-			return nil, fmt.Errorf("%w: the gateway's metadata in Iggy has reached %d bytes, so it accepts no offsets for new groups or partitions "+
+			err := fmt.Errorf("%w: the gateway's metadata in Iggy has reached %d bytes, so it accepts no offsets for new groups or partitions "+
 				"and no longer metadata; delete unused groups", backend.ErrTooLarge, g.maxBytes)
+			return nil, cause.BySharedLimit(err)
 		}
 		changes = append(changes, journal.Change{Key: key, Value: value})
 	}
