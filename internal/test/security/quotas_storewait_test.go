@@ -3,9 +3,7 @@
 package security
 
 import (
-	"context"
 	"io"
-	"sync/atomic"
 	"testing"
 	"time"
 
@@ -17,11 +15,6 @@ import (
 	"github.com/iggykafka/gateway/app"
 	"github.com/iggykafka/gateway/internal/test/sim"
 )
-
-// throttles counts the responses that tell a client to wait.
-type throttles struct{ atomic.Int64 }
-
-func (n *throttles) OnBrokerThrottle(kgo.BrokerMetadata, time.Duration, bool) { n.Add(1) }
 
 // Computing takes no virtual time, so any charge is one for waiting.
 func TestRequestPercentageChargesNoWaitForTheStore(t *testing.T) {
@@ -53,16 +46,17 @@ func TestRequestPercentageChargesNoWaitForTheStore(t *testing.T) {
 				require.NoError(t, err)
 				defer session.Close()
 				for range rounds {
-					copyOneRecord(t.Context(), t, plain, session)
+					copyOneRecord(t, plain, session)
 				}
-				require.Zero(t, throttled.Load())
+				require.Zero(t, throttled.count.Load())
 			})
 		})
 	}
 }
 
 // copyOneRecord produces, fetches and commits a record, and then copies it in a transaction.
-func copyOneRecord(ctx context.Context, t *testing.T, plain *kgo.Client, session *kgo.GroupTransactSession) {
+func copyOneRecord(t *testing.T, plain *kgo.Client, session *kgo.GroupTransactSession) {
+	ctx := t.Context()
 	require.NoError(t, plain.ProduceSync(ctx, &kgo.Record{Topic: "in"}).FirstErr())
 	fetched := plain.PollFetches(ctx)
 	require.NoError(t, fetched.Err())
