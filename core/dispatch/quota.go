@@ -28,8 +28,8 @@ type account struct {
 	// throttle is the longest delay that any quota requires, and throttledBy is that quota.
 	throttle    time.Duration
 	throttledBy security.QuotaKind
-	// excluded is the time that the handler has spent in the store, which is not charged.
-	excluded time.Duration
+	// inStore is the time that the handler has spent in the store, which is not charged.
+	inStore time.Duration
 }
 
 var _ storewait.Account = (*account)(nil)
@@ -82,8 +82,8 @@ func (a *account) MaxBytes() int {
 	return math.MaxInt
 }
 
-// ExcludeTime implements storewait.Account.
-func (a *account) ExcludeTime(d time.Duration) { a.excluded += d }
+// InStore implements storewait.Account.
+func (a *account) InStore() *time.Duration { return &a.inStore }
 
 func (a *account) use(kind security.QuotaKind, amount float64) {
 	a.raiseThrottle(kind, a.quotas.Use(a.who, kind, amount))
@@ -116,7 +116,7 @@ func (d *Dispatcher) chargeQuotas(
 		a.use(security.FetchedBytes, bytes)
 	}
 	if answer != nil {
-		a.use(security.RequestTime, max(processing-a.excluded, 0).Seconds())
+		a.use(security.RequestTime, max(processing-a.inStore, 0).Seconds())
 	}
 	if a.throttle == 0 {
 		return resp

@@ -108,7 +108,7 @@ func TestRequestTime(t *testing.T) {
 	})
 }
 
-// Time in the store is not charged, and a wait within it is not subtracted twice.
+// Time in the store is not charged, and what lies within it is not subtracted twice.
 func TestTimeInTheStoreIsNotCharged(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -119,7 +119,9 @@ func TestTimeInTheStoreIsNotCharged(t *testing.T) {
 				inStore := storewait.Begin(&call)
 				time.Sleep(time.Minute)
 				_, stop := call.Park(ctx)
+				nested := storewait.Begin(&call)
 				time.Sleep(time.Second)
+				nested.End()
 				stop()
 				inStore.End()
 			}

@@ -101,7 +101,9 @@ func (a adder) add(ctx context.Context, call handler.Call, version int16, topics
 			code := kerr.TopicAuthorizationFailed.Code
 			if allowed {
 				var err error
+				inStore := storewait.Begin(&call)
 				p, _, err = topics.Partition(ctx, t.Topic, index)
+				inStore.End()
 				code = errcode.ForOffsets(err)
 			}
 			*codes[len(partitions)] = code

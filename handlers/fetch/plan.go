@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/iggykafka/gateway/internal/requests/storewait"
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/distinct"
 	"github.com/iggykafka/gateway/core/errcode"
@@ -201,7 +202,7 @@ func (fs *fetchState) lookUp(ctx context.Context, key topicKey, authorize bool) 
 		if key.id == uuid.Nil {
 			return topic, backend.ErrUnknownTopic
 		}
-		if topic, err = fs.store.TopicByID(ctx, key.id); err != nil {
+		if topic, err = storewait.LookUp(ctx, &fs.call, fs.store.TopicByID, key.id); err != nil {
 			return topic, err
 		}
 	}
@@ -209,7 +210,7 @@ func (fs *fetchState) lookUp(ctx context.Context, key topicKey, authorize bool) 
 		return topic, errDenied
 	}
 	if !usesTopicIDs(fs.req) {
-		return fs.store.Topic(ctx, topic.Name)
+		return storewait.LookUp(ctx, &fs.call, fs.store.Topic, topic.Name)
 	}
 	return topic, nil
 }

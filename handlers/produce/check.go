@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/iggykafka/gateway/internal/requests/storewait"
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/errcode"
 	"github.com/iggykafka/gateway/core/handler"
@@ -134,11 +135,11 @@ func (c *checker) lookUp(ctx context.Context, t *kmsg.ProduceRequestTopic) {
 	case byID && t.TopicID == uuid.Nil:
 		c.err = backend.ErrUnknownTopic
 	case byID:
-		c.topic, c.err = c.store.TopicByID(ctx, t.TopicID)
+		c.topic, c.err = storewait.LookUp(ctx, &c.call, c.store.TopicByID, t.TopicID)
 	}
 	c.denied = c.err == nil && !c.call.Allowed(ctx, kmsg.ACLOperationWrite, kmsg.ACLResourceTypeTopic, c.topic.Name)
 	if c.req.Version < 13 && !c.denied {
-		c.topic, c.err = c.store.Topic(ctx, t.Topic)
+		c.topic, c.err = storewait.LookUp(ctx, &c.call, c.store.Topic, t.Topic)
 	}
 }
 

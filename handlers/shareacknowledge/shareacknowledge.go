@@ -15,6 +15,7 @@ import (
 	"github.com/iggykafka/gateway/internal/groups/groupapi"
 	"github.com/iggykafka/gateway/internal/groups/share"
 	"github.com/iggykafka/gateway/internal/groups/share/shareapi"
+	"github.com/iggykafka/gateway/internal/requests/storewait"
 	"github.com/iggykafka/gateway/internal/scaleout/topology"
 	"github.com/iggykafka/gateway/internal/util/lists"
 )
@@ -59,6 +60,7 @@ func (a acknowledger) acknowledge(ctx context.Context, call handler.Call, req *k
 	// stored together. Readable checks that a partition exists and that the caller may read it.
 	closes := req.ShareSessionEpoch == share.CloseEpoch // the client closes its session
 	acks := shareapi.Acknowledger{Service: a.service, Member: member, Readable: shareapi.NewReadable(call, a.topics), Renews: req.IsRenewAck, Closes: closes}
+	inStore := storewait.Begin(&call)
 	var pending []shareapi.Acknowledgement
 	for _, t := range req.Topics {
 		for _, p := range t.Partitions {
@@ -81,6 +83,7 @@ func (a acknowledger) acknowledge(ctx context.Context, call handler.Call, req *k
 		}
 		resp.Topics = append(resp.Topics, topic)
 	}
+	inStore.End()
 	addLeaderHints(resp, a.leaders.Hints(call.Listener.Name))
 	resp.AcquisitionLockTimeoutMillis = groupapi.Millis(a.service.LockDuration(member.Group))
 	return resp, nil

@@ -47,8 +47,8 @@
 //
 // A client may use ten seconds' worth of a quota in a burst, or eleven of controller_mutation_rate, which one
 // request may overdraw. The delay for a byte quota is not capped. Authentication, time spent waiting and a
-// Fetch that is refused for its quota are not charged. Nor is the time that Produce, Fetch, commits and
-// transactions spend in the store, which includes any recompression.
+// Fetch that is refused for its quota are not charged. Nor is the time that Produce, Fetch, commits,
+// transactions and share groups spend in the store, which includes any recompression.
 //
 // Unlike in Kafka, an ip entity cannot be a host name, usage from before a quota was set does not count, a
 // connection beyond its rate is closed at once, and a client whose quota prevents an auto-creation is also

@@ -6,6 +6,7 @@
 package storewait
 
 import (
+	"context"
 	"time"
 
 	"github.com/iggykafka/gateway/core/handler"
@@ -13,8 +14,8 @@ import (
 
 // Account is the optional capability of a handler.Account that does not charge time in the store.
 type Account interface {
-	// ExcludeTime subtracts from the processing time for which the request is charged.
-	ExcludeTime(time.Duration)
+	// InStore returns the request's total time in the store, to which a Wait adds.
+	InStore() *time.Duration
 }
 
 // started is the reference point of all times here. time.Since reads only the monotonic clock.
@@ -22,35 +23,36 @@ var started = time.Now()
 
 // Wait is a period in which a handler calls the store.
 type Wait struct {
-	account Account // nil if the request is not charged
+	inStore *time.Duration // nil if the request is not charged
 	waited  *time.Duration
 	began   time.Duration
 }
 
-// Begin starts a period. It may contain concurrent calls of the store and whole waits of
-// handler.Call.Park, but must not overlap another period, or lie within such a wait.
+// Begin starts a period. It may contain concurrent calls of the store, other periods, and waits of
+// handler.Call.Park. It may lie within such a wait only if another period contains both.
 func Begin(call *handler.Call) Wait {
 	account, charged := call.Account.(Account)
-	if !charged {
+	if !charged || call.Waited == nil {
 		return Wait{}
 	}
-	w := Wait{account: account, waited: call.Waited}
+	w := Wait{inStore: account.InStore(), waited: call.Waited}
 	w.began = w.chargedClock()
 	return w
 }
 
 // End excludes the period from the request's charge. A handler that fails need not call it.
 func (w Wait) End() {
-	if w.account != nil {
-		w.account.ExcludeTime(w.chargedClock() - w.began)
+	if w.inStore != nil {
+		*w.inStore += w.chargedClock() - w.began
 	}
 }
 
-// chargedClock reads a clock that leaves out Call.Waited. The dispatcher already subtracts that, and
-// subtracting it twice would refund quota.
-func (w Wait) chargedClock() time.Duration {
-	if w.waited == nil {
-		return time.Since(started)
-	}
-	return time.Since(started) - *w.waited
+// chargedClock reads a clock that leaves out the time that is already excluded from the charge.
+// Subtracting that twice would refund quota.
+func (w Wait) chargedClock() time.Duration { return time.Since(started) - *w.waited - *w.inStore }
+
+// LookUp makes one lookup in a period of its own. Even the lookup of a topic can wait for Iggy.
+func LookUp[Key, Value any](ctx context.Context, call *handler.Call, find func(context.Context, Key) (Value, error), key Key) (Value, error) {
+	defer Begin(call).End()
+	return find(ctx, key)
 }

@@ -3,6 +3,7 @@
 package security
 
 import (
+	"context"
 	"io"
 	"testing"
 	"time"
@@ -45,6 +46,10 @@ func TestRequestPercentageChargesNoWaitForTheStore(t *testing.T) {
 					kgo.MaxVersions(kversion.V3_7_0()), kgo.TransactionalID("copier"), kgo.ConsumerGroup("copier"), kgo.ConsumeTopics("in"))...)...)
 				require.NoError(t, err)
 				defer session.Close()
+				// Metadata, ListOffsets and the other requests of a client's start are charged in full.
+				copyOneRecord(t, plain, session)
+				time.Sleep(20 * time.Second)
+				throttled.count.Store(0)
 				for range rounds {
 					copyOneRecord(t, plain, session)
 				}
@@ -56,7 +61,8 @@ func TestRequestPercentageChargesNoWaitForTheStore(t *testing.T) {
 
 // copyOneRecord produces, fetches and commits a record, and then copies it in a transaction.
 func copyOneRecord(t *testing.T, plain *kgo.Client, session *kgo.GroupTransactSession) {
-	ctx := t.Context()
+	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	defer cancel()
 	require.NoError(t, plain.ProduceSync(ctx, &kgo.Record{Topic: "in"}).FirstErr())
 	fetched := plain.PollFetches(ctx)
 	require.NoError(t, fetched.Err())

@@ -11,6 +11,7 @@ import (
 
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/handler"
+	"github.com/iggykafka/gateway/internal/requests/storewait"
 )
 
 // ByName authorizes op before it looks a name up, so that a denial does not reveal whether the
@@ -19,13 +20,13 @@ func ByName(ctx context.Context, call handler.Call, topics backend.Topics, op km
 	if !call.Allowed(ctx, op, kmsg.ACLResourceTypeTopic, name) {
 		return backend.Topic{}, kerr.TopicAuthorizationFailed
 	}
-	return topics.Topic(ctx, name)
+	return storewait.LookUp(ctx, &call, topics.Topic, name)
 }
 
 // ByID is ByName for an ID, which is no secret and has to be looked up first, because ACLs go by
 // name. The error for an unknown one is kerr.UnknownTopicID.
 func ByID(ctx context.Context, call handler.Call, topics backend.Topics, op kmsg.ACLOperation, id uuid.UUID) (backend.Topic, error) {
-	topic, err := topics.TopicByID(ctx, id)
+	topic, err := storewait.LookUp(ctx, &call, topics.TopicByID, id)
 	switch {
 	case errors.Is(err, backend.ErrUnknownTopic):
 		return backend.Topic{}, kerr.UnknownTopicID
