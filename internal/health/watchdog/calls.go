@@ -6,6 +6,9 @@ import (
 	"math/rand/v2"
 	"sync"
 
+	"go.uber.org/zap"
+	"golang.org/x/time/rate"
+
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/internal/health/cause"
 	"github.com/iggykafka/gateway/internal/health/watchdog/alarm"
@@ -16,6 +19,9 @@ type callMonitor struct {
 	tracker   *tracker
 	decorated bool
 	inFlight  inFlight
+
+	log           *zap.Logger
+	limitWarnings rate.Sometimes
 }
 
 func (m *callMonitor) now() alarm.Ticks { return m.tracker.now.Load() }
@@ -58,7 +64,12 @@ func (m *callMonitor) observe(ctx context.Context, c *call, err error) {
 	}
 	v, err := judgeCall(ctx, err, m.now()-c.began, m.decorated)
 	switch {
-	case v == failed, cause.IsSharedLimit(err):
+	case cause.IsSharedLimit(err): // its client gets only a code, which blames the size of the request
+		cause.Note(ctx, err)
+		m.limitWarnings.Do(func() {
+			m.log.Warn("the store refuses a write, because a limit that all clients share is reached", zap.Error(err))
+		})
+	case v == failed:
 		cause.Note(ctx, err)
 	case v == unexplained, errors.Is(err, backend.ErrMirror): // a probe decides the first, and the second is intended
 		cause.Note(ctx, cause.ByClient(err))

@@ -6,6 +6,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 	"go.uber.org/fx"
+	"go.uber.org/zap"
 
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/settings"
@@ -28,6 +29,7 @@ type params struct {
 	Node       *settings.Node        `optional:"true"`
 	Peers      *peer.Node            `optional:"true"`
 	Metrics    prometheus.Registerer `optional:"true"`
+	Log        *zap.Logger           `optional:"true"`
 }
 
 func (p params) wrap(store backend.Backend, decorated bool) (backend.Backend, error) {
@@ -37,6 +39,9 @@ func (p params) wrap(store backend.Backend, decorated bool) (backend.Backend, er
 	}
 	w := newWatchdog(store, decorated, self, p.ask)
 	w.conditions.others = p.Conditions
+	if p.Log != nil {
+		w.calls.log = p.Log
+	}
 	p.Lifecycle.Append(fx.StartStopHook(w.start, w.tasks.Stop))
 	if p.Peers != nil {
 		listProblems.Handle(p.Peers, func(ctx context.Context, _ peer.Empty) ([]problem.Problem, error) { return w.Problems(ctx), nil })

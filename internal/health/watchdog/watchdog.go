@@ -7,6 +7,9 @@ import (
 	"strings"
 	"time"
 
+	"go.uber.org/zap"
+	"golang.org/x/time/rate"
+
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/internal/health/problem"
 	"github.com/iggykafka/gateway/internal/scaleout"
@@ -44,7 +47,7 @@ func newWatchdog(store backend.Backend, decorated bool, self int32, ask askPeer)
 		tasks:      tasks.New(),
 	}
 	w.tracker = newTracker(w.serves)
-	w.calls = &callMonitor{tracker: w.tracker, decorated: decorated}
+	w.calls = &callMonitor{tracker: w.tracker, decorated: decorated, log: zap.NewNop(), limitWarnings: rate.Sometimes{Interval: time.Minute}}
 	w.clientMonitor = newClientMonitor(w.tracker, w.topics)
 	w.prober = newProber(store, decorated, w.tracker)
 	return w
