@@ -19,6 +19,8 @@ type partition struct {
 	// start is the last Log.KnownStart.
 	start int64
 	sizes sizes
+	// rest keeps retention.ms from moving the start again too soon.
+	rest rest
 	// oversized is set while retention.bytes may have work to do.
 	oversized bool
 }
@@ -42,7 +44,7 @@ func (p *partition) observe(u Usage, limits Limits) {
 func (p *partition) follow(log Log) {
 	start := log.KnownStart()
 	if start < p.start {
-		p.hasOldest, p.emptyAt = false, 0
+		p.hasOldest, p.emptyAt, p.rest = false, 0, rest{}
 	}
 	p.start = start
 }
@@ -57,6 +59,9 @@ func (p *partition) due(log Log, limits Limits, now int64) bool {
 }
 
 func (p *partition) mayHaveExpired(limits Limits, now int64) bool {
+	if p.rest.lasts(now) {
+		return false
+	}
 	if p.hasOldest {
 		return limits.Ms >= 0 && now-p.oldest > limits.Ms
 	}
@@ -90,6 +95,9 @@ func (p *partition) enforce(ctx context.Context, log Log, limits Limits, now int
 	}
 	if bySize > bounds.Start {
 		log.Evicted(ctx, bySize)
+	}
+	if start > bySize {
+		p.rest = newRest(now, limits.Ms)
 	}
 	p.oversized = !settled
 	if checkAge {

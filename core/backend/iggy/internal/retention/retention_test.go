@@ -149,6 +149,60 @@ func TestRecordsExpireOneByOne(t *testing.T) {
 	require.EqualValues(t, 9, r.start)
 }
 
+const week = 7 * 24 * time.Hour
+
+// newExpiring returns a log with a record for each round of three hours. The first has just expired.
+func newExpiring(t *testing.T, retention time.Duration) *rig {
+	r := newRig(t, Limits{Ms: retention.Milliseconds(), Bytes: 1 << 30})
+	began := r.now
+	for range 3 * time.Hour / Interval {
+		r.send(1, 10)
+		r.now += Interval.Milliseconds()
+	}
+	r.now = began + r.limits.Ms
+	r.rounds(1)
+	require.EqualValues(t, 1, r.start, "the first move does not wait")
+	return r
+}
+
+func TestStartRestsAfterRecordsHaveExpired(t *testing.T) {
+	for retention, longest := range map[time.Duration]time.Duration{24 * time.Hour: 864 * time.Second, 52 * week: 2 * time.Hour} {
+		r := newExpiring(t, retention)
+		r.requests = 0
+		r.rounds(int(longest/2/Interval) - 1)
+		require.Zero(t, r.requests)
+		r.rounds(int(longest/2/Interval) + 1)
+		require.Greater(t, r.start, int64(1))
+	}
+}
+
+func TestRestsVary(t *testing.T) {
+	ends := map[int64]bool{}
+	for range 100 {
+		ends[newRest(0, week.Milliseconds()).until/Interval.Milliseconds()] = true
+	}
+	require.Greater(t, len(ends), 50)
+	require.False(t, newRest(5, 0).lasts(5))
+}
+
+func TestRestDelaysNothingButExpiry(t *testing.T) {
+	for name, event := range map[string]func(*rig){
+		"a restart":            (*rig).restart,
+		"a changed limit":      func(r *rig) { r.limits.Ms-- },
+		"retention.bytes":      func(r *rig) { r.send(2, r.limits.Bytes) },
+		"a start that returns": func(r *rig) { r.start = 0 },
+	} {
+		t.Run(name, func(t *testing.T) {
+			r := newExpiring(t, week)
+			r.rounds(5)
+			require.EqualValues(t, 1, r.start)
+			event(r)
+			r.rounds(2)
+			require.Greater(t, r.start, int64(5))
+		})
+	}
+}
+
 func TestRecordsThatReturnAreJudgedByTheirAge(t *testing.T) {
 	for name, missing := range map[string]int64{"some": 7, "all": 8} {
 		t.Run(name, func(t *testing.T) {
