@@ -6,6 +6,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/iggykafka/gateway/core/topicconfig"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/backend/iggy/iggytest"
 	"github.com/iggykafka/gateway/core/record/recordtest"
@@ -99,4 +101,23 @@ func TestAllSegmentsExpire(t *testing.T) {
 	p = b.create("t")
 	require.NoError(t, b.append(p, "x").Err)
 	require.Zero(t, b.start(p))
+}
+
+func TestDefaultSegmentSizeOnlyLowersThatOfANewTopic(t *testing.T) {
+	eachBatchServer(t, func(t *testing.T, b *box) {
+		segmentOf := func(name string, configs ...string) uint64 {
+			b.create(name, configs...)
+			details, err := b.store.server.Topic(t.Context(), driver.Topic{Stream: b.cfg.Stream, Name: name})
+			require.NoError(t, err)
+			return details.SegmentSize
+		}
+		require.EqualValues(t, 1<<30, segmentOf("before"))
+		require.NoError(t, b.store.AlterTopicDefaults(t.Context(), func(topicconfig.Defaults) (topicconfig.Defaults, error) {
+			return topicconfig.Defaults{Cluster: map[string]string{"log.segment.bytes": "67108864"}}, nil
+		}))
+		require.EqualValues(t, 64<<20, segmentOf("plain"))
+		require.EqualValues(t, 64<<20, segmentOf("large-limit", "retention.bytes", "1073741824"))
+		require.EqualValues(t, 2<<20, segmentOf("small-limit", "retention.bytes", "8388608"))
+		require.EqualValues(t, 256<<20, segmentOf("busy", "segment.bytes", "268435456"))
+	})
 }

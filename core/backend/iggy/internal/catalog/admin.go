@@ -108,6 +108,8 @@ func (c *Catalog) settingsOf(n backend.NewTopic) driver.TopicSettings {
 		settings.SegmentSize = uint64(config.SegmentBytes)
 	} else if (config.Compact || config.MirrorSource != "") && settings.MaxSize == driver.Unlimited {
 		settings.SegmentSize = uint64(min(config.SegmentBytes, compactedSegmentSize))
+	} else { // the default only lowers the size, because a small retention.bytes needs smaller segments still
+		settings.MaxSegmentSize = uint64(config.SegmentBytes)
 	}
 	return settings
 }

@@ -70,6 +70,8 @@ type TopicSettings struct {
 	// SegmentSize is the preferred size of a segment in bytes. The driver adjusts it to
 	// the server's limits, or ignores it. With 0 the driver chooses.
 	SegmentSize uint64
+	// MaxSegmentSize limits the driver's choice of a segment size, unless it is 0.
+	MaxSegmentSize uint64
 	// Replicas is the number of nodes that store each partition, or 0 for all. A driver
 	// without Capabilities.TopicReplicas ignores it.
 	Replicas int16

@@ -33,7 +33,8 @@ func (d *Driver) needsPersisted(release bool) bool {
 // createOptions returns a new topic's options, with keys from those that the server supports.
 func createOptions(s driver.TopicSettings, supported []string, needsPersisted bool) (codec.Options, error) {
 	limit := cmp.Or(s.MaxSize, driver.Unlimited)
-	segmentSize := cmp.Or(s.SegmentSize, limit/uint64(max(s.Partitions, 1))/segmentsPerLimit)
+	chosen := min(limit/uint64(max(s.Partitions, 1))/segmentsPerLimit, cmp.Or(s.MaxSegmentSize, maxSegmentSize))
+	segmentSize := cmp.Or(s.SegmentSize, chosen)
 	segmentSize = min(max(segmentSize, minSegmentSize), maxSegmentSize) / segmentSizeUnit * segmentSizeUnit
 	options := retentionOptions(s.Retention, segmentSize).Uint64(codec.OptionSegmentSize, segmentSize)
 	if s.SyncOffsets && slices.Contains(supported, codec.OptionOffsetDurability) {
