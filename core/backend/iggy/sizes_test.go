@@ -153,3 +153,23 @@ func TestPollsShrinkAfterATimeout(t *testing.T) {
 		})
 	}
 }
+
+// With many partitions, the cache drops a batch that was polled too early before its reader returns.
+func TestLargeBatchesArePolledOnce(t *testing.T) {
+	eachBatchServer(t, func(t *testing.T, b *box) {
+		const batches, size = 12, 900_000
+		p := b.create("t")
+		for range batches {
+			b.mustAppend(p, recordtest.Values(slices.Repeat([]string{strings.Repeat("x", size/100)}, 100)...))
+		}
+		b.cfg.CacheBytes = 0
+		polls := b.reopenWithPollLog()
+		for offset := int64(0); offset < 100*batches; offset += 100 {
+			read, _, err := b.read(p, offset, 1<<20)
+			require.NoError(t, err)
+			require.InDelta(t, size, len(read), size/10)
+		}
+		b.close()
+		require.NotContains(t, polls.counts[len(polls.counts)-batches/2:], uint32(2), "the later polls know the size")
+	})
+}

@@ -7,13 +7,8 @@ import (
 	iggcon "github.com/apache/iggy/foreign/go/contracts"
 )
 
-const (
-	// maxPooled is the size of the largest request or response whose memory is reused.
-	maxPooled = 16 << 20
-	// minPooledCount is the smallest poll that gets a pooled buffer. Callers do not release
-	// the responses to smaller ones.
-	minPooledCount = 16
-)
+// maxPooled is the size of the largest request or response whose memory is reused.
+const maxPooled = 16 << 20
 
 // Buffer is reusable memory for the head of a send, or for the response to a poll. After a failed poll it
 // must not be released, because a connection may still read into it.
@@ -34,13 +29,9 @@ var (
 // SendBuffer returns memory for what precedes the runs of a send.
 func SendBuffer() *Buffer { return takeBuffer(&sendBuffers) }
 
-// PollBuffer returns memory for the response to a poll for count messages.
-func PollBuffer(count uint32) *Buffer {
-	if count < minPooledCount {
-		return new(Buffer)
-	}
-	return takeBuffer(&pollBuffers[bits.Len32(count)])
-}
+// PollBuffer returns memory for the response to a poll for count messages. Even one message can be
+// large, because the batch format stores a whole batch in it.
+func PollBuffer(count uint32) *Buffer { return takeBuffer(&pollBuffers[bits.Len32(count)]) }
 
 func takeBuffer(pool *sync.Pool) *Buffer {
 	if b, ok := pool.Get().(*Buffer); ok {
@@ -51,7 +42,7 @@ func takeBuffer(pool *sync.Pool) *Buffer {
 
 // Release implements Releaser.
 func (b *Buffer) Release() {
-	if b.pool != nil && cap(b.Bytes) <= maxPooled {
+	if cap(b.Bytes) <= maxPooled {
 		b.pool.Put(b)
 	}
 }

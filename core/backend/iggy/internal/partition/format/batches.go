@@ -212,7 +212,7 @@ func (f *Batches) fetch(ctx context.Context, at, until int64, bytes float64) (dr
 	}
 	_, limit := f.marks.around(s, byOffset, until-1)
 	for from.Position < limit.Position {
-		count := RoundUp(int64(math.Ceil(bytes/f.Sizes.Mean())), int64(limit.Position-from.Position))
+		count := RoundUp(wholeBatches(bytes, f.Sizes.Mean()), int64(limit.Position-from.Position))
 		response, next, err := f.Scanner.Fetch(ctx, from.Position, limit.Position, int(min(max(count, 1), maxFetchMessages)))
 		if err != nil || next == from.Position {
 			return driver.Polled{}, at, err
@@ -229,6 +229,14 @@ func (f *Batches) fetch(ctx context.Context, at, until int64, bytes float64) (dr
 		f.marks.addRead(s.TruncationCount, from) // so that no reader crosses these messages again
 	}
 	return driver.Polled{}, limit.Offset, nil
+}
+
+// wholeBatches returns how many batches of a mean size fit into the given bytes. One that fits only
+// in part is left out: its reader could not take it, and the cache may drop it before the next read.
+// Both sizes are estimates, so one that nearly fits counts.
+func wholeBatches(bytes, meanSize float64) int64 {
+	const tolerance = 0.125
+	return int64(bytes/meanSize + tolerance)
 }
 
 // keepBefore drops the batches from an offset on, and notes where the next reader will continue:
