@@ -75,6 +75,8 @@ func Interrupted(ctx context.Context, node int32, err error) error {
 	switch {
 	case !errors.Is(err, peer.ErrNoResponse) && !errors.Is(err, context.Canceled) && !errors.Is(err, context.DeadlineExceeded):
 		return err
+	case errors.Is(ctx.Err(), context.DeadlineExceeded):
+		return fmt.Errorf("call to gateway %d: %w", node, ctx.Err())
 	case ctx.Err() != nil:
 		return ctx.Err()
 	case errors.Is(err, peer.ErrNotSent):

@@ -74,6 +74,14 @@ func TestTimeoutLeavesTheOutcomeUnknown(t *testing.T) {
 	require.NotErrorIs(t, scaleout.ReadOnly(err), backend.ErrOutcomeUnknown)
 }
 
+func TestCallersTimeoutNamesThePeer(t *testing.T) {
+	ctx, cancel := context.WithTimeout(t.Context(), 0)
+	defer cancel()
+	err := scaleout.Interrupted(ctx, 2, peer.ErrNoResponse)
+	require.ErrorIs(t, err, context.DeadlineExceeded)
+	require.EqualError(t, err, "call to gateway 2: context deadline exceeded")
+}
+
 func TestScatterKeepsTheOrderOfAPartition(t *testing.T) {
 	type item struct {
 		partition int32
