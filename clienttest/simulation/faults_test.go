@@ -90,6 +90,7 @@ var faults = []fault{
 	{"link to the controller cut", active, func(t target) effect { return t.cut(t.peer(), silent) }},
 	{"link to the controller slow", active, func(t target) effect { return t.slow(t.peer()) }},
 	{"link between members cut", threeOrMore, cutMembers},
+	{"gateway walled off from its peers", active, wallOff},
 	{"link to clients cut", always, func(t target) effect { return t.cut(sim.ClientIP, afterHealing(atOnce)) }},
 	{"responses of Iggy lost", onIggy, func(t target) effect { return t.loseResponses(sim.IggyIP, t.IP, silent) }},
 	{"responses to clients lost", always, func(t target) effect { return t.loseResponses(t.IP, sim.ClientIP, atOnce) }},
@@ -161,6 +162,25 @@ func cutMembers(t target) effect {
 	i := t.random.IntN(len(members))
 	t.Gateway = members[i]
 	return t.cut(members[(i+1)%len(members)].IP, atOnce)
+}
+
+// wallOff keeps the other gateways from connecting to the target, which still reaches them and Iggy.
+func wallOff(t target) effect {
+	var heals []func()
+	var uses []func() bool
+	for _, g := range t.run.Gateways {
+		if g != t.Gateway {
+			uses = append(uses, t.used(g.IP, t.IP))
+			heals = append(heals, t.run.Network.Wall(g.IP, t.IP))
+		}
+	}
+	heal := func() {
+		for _, h := range heals {
+			h()
+		}
+	}
+	struck := func() bool { return slices.ContainsFunc(uses, func(used func() bool) bool { return used() }) }
+	return effect{heal, silent, struck}
 }
 
 // used is effect.struck for a fault of a link.

@@ -113,6 +113,13 @@ func (g *gateway) ready() error {
 	return g.member.Unreachable()
 }
 
+func (g *gateway) excluded() error {
+	if g.controller.acquired() { // it joins itself, which only Iggy can delay
+		return nil
+	}
+	return g.member.Excluded()
+}
+
 func (g *gateway) reassign(ctx context.Context, leaders map[backend.Partition]int32) error {
 	return g.member.Pin(ctx, leaders)
 }

@@ -117,6 +117,8 @@ func (l *lone) ready() error {
 	return nil
 }
 
+func (*lone) excluded() error { return nil }
+
 func (l *lone) acquiredJournal() bool { return l.lost.Load() != nil }
 
 func (l *lone) holdsJournal() bool { return l.lost.Load() != nil && !l.leaseLost() }

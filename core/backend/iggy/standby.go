@@ -13,6 +13,7 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/lease"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/metastore"
 	"github.com/iggykafka/gateway/core/backend/iggy/journal"
+	"github.com/iggykafka/gateway/internal/util/metric"
 )
 
 // The default and the limits of iggy.lease_time.
@@ -75,9 +76,10 @@ func InheritLeases(next, earlier *Store) {
 }
 
 // Following reports whether the store is a standby that keeps up with the journal. It stays
-// true during a takeover, until the store serves requests.
+// true during a takeover, until the store serves requests. It is false for one of several active
+// gateways that keeps failing to join the controller.
 func (s *Store) Following() bool {
-	if !s.cfg.Standby || s.state.Load() != stateNew {
+	if !s.cfg.Standby || s.state.Load() != stateNew || s.mode.excluded() != nil {
 		return false
 	}
 	_, following := s.follower.Owner(s.cfg.leaseTime())
@@ -86,10 +88,25 @@ func (s *Store) Following() bool {
 
 // notStarted explains why Start has not returned yet.
 func (s *Store) notStarted() error {
-	if owner, ok := s.follower.Owner(s.cfg.leaseTime()); ok && s.lost.Load() == nil {
-		return fmt.Errorf("standby; the active gateway is process %d on host %s", owner.PID, owner.Host)
+	owner, following := s.follower.Owner(s.cfg.leaseTime())
+	if !following || s.lost.Load() != nil {
+		return fmt.Errorf("waiting for the Iggy server at %s, or loading metadata from it", s.cfg.Address)
 	}
-	return fmt.Errorf("waiting for the Iggy server at %s, or loading metadata from it", s.cfg.Address)
+	if err := s.mode.excluded(); err != nil {
+		return fmt.Errorf("excluded by process %d on host %s: %w", owner.PID, owner.Host, err)
+	}
+	return fmt.Errorf("standby; the active gateway is process %d on host %s", owner.PID, owner.Host)
+}
+
+// registerExclusion registers the metric of a gateway that cannot join the others, until the store is closed.
+func (s *Store) registerExclusion() error {
+	if _, several := s.mode.(*gateway); !several {
+		return nil
+	}
+	var set metric.Set
+	set.BoolFunc("scale_out_excluded", "1 if the gateway has been failing to join the controller for iggy.lease_time, 0 otherwise.",
+		func() bool { return s.mode.excluded() != nil })
+	return s.register(&set)
 }
 
 // registerRole registers the role metric of a gateway with standbys, until the store is closed.

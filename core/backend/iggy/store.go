@@ -42,6 +42,8 @@ type mode interface {
 	failure() error
 	// ready returns why an open gateway is of no use to clients for now, or nil.
 	ready() error
+	// excluded returns why the other gateways do not let this one join, or nil.
+	excluded() error
 	// Sync returns when the parts show every change that the journal had at the time of the call.
 	Sync(context.Context) error
 	reassign(ctx context.Context, leaders map[backend.Partition]int32) error
@@ -132,7 +134,7 @@ func (s *Store) open(ctx context.Context) (err error) {
 		return err
 	}
 	s.gate = newGate(s.cfg, s.names, s.opts.Shared, s.log)
-	if err := s.registerRole(); err != nil {
+	if err := errors.Join(s.registerRole(), s.registerExclusion()); err != nil {
 		return err
 	}
 	if err := s.connect(ctx); err != nil {

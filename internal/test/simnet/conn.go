@@ -88,6 +88,7 @@ type conn struct {
 	local, remote               netip.AddrPort
 	in, out                     *stream
 	readDeadline, writeDeadline time.Time
+	dialed                      bool // this end has opened it
 	closed                      bool
 }
 

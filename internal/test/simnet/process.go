@@ -63,7 +63,7 @@ func (p *Process) Dial(ctx context.Context, address string) (net.Conn, error) {
 		}
 		if time.Now().Before(due) {
 			n.wait(ctx.Done(), due)
-		} else if !p.killed && out.cut.count+back.cut.count+p.paused.count > 0 {
+		} else if !p.killed && out.walled.count+out.cut.count+back.cut.count+p.paused.count > 0 {
 			n.wait(ctx.Done(), time.Time{})
 		} else {
 			break
@@ -76,7 +76,7 @@ func (p *Process) Dial(ctx context.Context, address string) (net.Conn, error) {
 	n.dials++
 	local := netip.AddrPortFrom(p.ip, n.dials|1<<15)
 	sent, received := newStream(p, out), newStream(l.process, back)
-	client := &conn{process: p, local: local, remote: remote, in: received, out: sent}
+	client := &conn{process: p, local: local, remote: remote, in: received, out: sent, dialed: true}
 	server := &conn{process: l.process, local: remote, remote: local, in: sent, out: received}
 	n.conns[client], n.conns[server] = struct{}{}, struct{}{}
 	l.backlog = append(l.backlog, server)

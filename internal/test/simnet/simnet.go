@@ -34,6 +34,7 @@ type Network struct {
 type link struct {
 	loopback bool
 	cut      outage
+	walled   outage // no connection can be opened in this direction
 	delay    time.Duration
 	rate     int // bytes per second for each connection, or 0
 	uses     int
@@ -66,6 +67,21 @@ func New(seed uint64, latency, jitter time.Duration) *Network {
 // Cut holds back everything from one address to another, until heal is called.
 func (n *Network) Cut(from, to netip.Addr) (heal func()) {
 	return n.fault(func() { n.link(from, to).cut.begin() }, func() { n.link(from, to).cut.count-- })
+}
+
+// Wall breaks the connections that one address has opened to another, and holds back its new ones until
+// heal is called. Unlike after Cut, the other can still connect to it, as through a firewall.
+func (n *Network) Wall(from, to netip.Addr) (heal func()) {
+	begin := func() {
+		n.link(from, to).walled.begin()
+		for c := range n.conns {
+			if c.dialed && c.local.Addr() == from && c.remote.Addr() == to {
+				c.in.reset()
+				c.out.reset()
+			}
+		}
+	}
+	return n.fault(begin, func() { n.link(from, to).walled.count-- })
 }
 
 // Slow adds a delay to everything from one address to another, until heal is called.

@@ -29,6 +29,12 @@ type Deployment interface {
 	Observe(content View, at time.Time)
 }
 
+// yielder is a Deployment that can let other gateways claim the journal first.
+type yielder interface {
+	// Yields reports whether the content lists a gateway that would be a better owner than this one.
+	Yields(content View) bool
+}
+
 // Follower reports the progress of a standby while Open waits. The zero value is ready to
 // use, and it is safe for concurrent use.
 type Follower struct {
@@ -145,6 +151,9 @@ func (a *acquirer) owner(s *state) lease.Owner {
 	o := lease.Owner{Last: s.last, Stopped: s.last == none || s.released || a.opts.Predecessors.Has(s.owner), Duration: a.expiry(s.lease)}
 	if t, ok := s.terms(); ok {
 		o.Grace = t.Grace
+	}
+	if deployment, ok := a.opts.Deployment.(yielder); ok {
+		o.Yield = deployment.Yields(s.content)
 	}
 	return o
 }

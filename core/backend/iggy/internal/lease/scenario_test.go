@@ -72,7 +72,7 @@ func (s *script) choice(key string, names []string) int {
 
 // TestStandbyScenarios has these commands:
 //
-//	write [grace=] [stopped]              the owner's next record, which the next poll shows
+//	write [grace=] [stopped] [yield]      the owner's next record, which the next poll shows
 //	replay
 //	poll [for=] [took=] [result=] [found=] polls until a claim; found is the result of any check
 //	checked found= [earlier]              the result of a check, or of one before the last record
@@ -84,6 +84,7 @@ func TestStandbyScenarios(t *testing.T) {
 			switch s.Cmd {
 			case "write":
 				owner.Last, owner.Grace, owner.Stopped = owner.Last+1, s.duration("grace", usualGrace), s.HasArg("stopped")
+				owner.Yield = s.HasArg("yield")
 			case "replay":
 				s.print("%s", standbyActions[standby.Replayed(s.now, owner)])
 			case "poll":

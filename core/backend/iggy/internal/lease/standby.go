@@ -20,6 +20,8 @@ type Owner struct {
 	Stopped bool
 	// Grace is 0 if the owner has stored none, and so acts for the whole Duration.
 	Duration, Grace time.Duration
+	// Yield is true if another gateway would be a better successor. This one then claims a grace later.
+	Yield bool
 }
 
 // PollResult is how a poll of the journal has ended.
@@ -78,6 +80,8 @@ type silence struct {
 	// outage is true after a failed poll. The owner may be reconnecting then.
 	outage         bool
 	checking, gone bool
+	// claimable is the time of the first poll that has allowed a claim, or zero.
+	claimable time.Time
 }
 
 // Silence returns how long the owner has certainly been silent.
@@ -130,10 +134,23 @@ func (s *Standby) decide() StandbyAction {
 	}
 	switch {
 	case vacant && !s.polled.Before(s.leasedUntil):
-		return Claim
+		return s.claimOrYield()
 	case graceOver && !s.checking && !s.gone:
 		s.checking = true
 		return Check
 	}
 	return Follow
+}
+
+// claimOrYield decides once a claim is allowed. Waiting longer is always safe. A standby that yields
+// still claims in the end, because the better successors may have stopped too.
+func (s *Standby) claimOrYield() StandbyAction {
+	if s.claimable.IsZero() {
+		s.claimable = s.polled
+	}
+	headStart := max(Grace(s.owner.Duration), s.owner.Grace) // the owner's is longer if writes are slow
+	if s.owner.Yield && s.polled.Sub(s.claimable) < headStart {
+		return Follow
+	}
+	return Claim
 }

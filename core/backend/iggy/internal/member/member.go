@@ -59,14 +59,15 @@ type Deps struct {
 
 // Member is safe for concurrent use.
 type Member struct {
-	cfg      Config
-	log      *zap.Logger
-	tasks    *tasks.Group
-	lease    *lease
-	cache    *cache
-	client   *client
-	writer   *writer
-	failures failures
+	cfg       Config
+	log       *zap.Logger
+	tasks     *tasks.Group
+	lease     *lease
+	cache     *cache
+	client    *client
+	writer    *writer
+	failures  failures
+	exclusion *exclusion
 	// connections is Deps.Connections.
 	connections func() []string
 }
@@ -81,6 +82,7 @@ func New(cfg Config, deps Deps) *Member {
 	}
 	m.writer, m.connections = newWriter(m.client), deps.Connections
 	m.failures = failures{log: deps.Log, interval: cfg.LeaseTime / 2}
+	m.exclusion = &exclusion{leaseTime: cfg.LeaseTime}
 	protocol.Probe.Handle(deps.Peers, m.probe)
 	return m
 }
@@ -99,9 +101,11 @@ func (m *Member) View() *View { return m.cache.state.Load().view }
 func (m *Member) Join(ctx context.Context, former leases.Predecessors) error {
 	m.tasks.Go(m.client.locator.run)
 	for waiting := false; ; {
-		err := m.tryJoin(ctx, former)
+		to, began := m.client.locator.current(), time.Now()
+		err := m.tryJoin(ctx, to, former)
 		if err == nil {
 			m.failures.report(nil)
+			m.exclusion.reset()
 			break
 		}
 		if errors.Is(err, protocol.ErrNodeBusy) && !waiting {
@@ -111,8 +115,11 @@ func (m *Member) Join(ctx context.Context, former leases.Predecessors) error {
 		if errors.Is(err, peer.ErrSecret) || !retriable(err) {
 			return fmt.Errorf("join the other gateways: %w", err)
 		}
-		if !errors.Is(err, errNoController) && !errors.Is(err, protocol.ErrNodeBusy) { // a standby waits without limit
+		if errors.Is(err, errNoController) || errors.Is(err, protocol.ErrNodeBusy) { // a standby waits without limit
+			m.exclusion.reset()
+		} else {
 			m.failures.report(err)
+			m.exclusion.failed(to, began, err)
 		}
 		if cause := m.client.pause(ctx); cause != nil {
 			return fmt.Errorf("join the other gateways: %w; last attempt: %v", cause, err)
@@ -125,8 +132,7 @@ func (m *Member) Join(ctx context.Context, former leases.Predecessors) error {
 	return nil
 }
 
-func (m *Member) tryJoin(ctx context.Context, former leases.Predecessors) error {
-	to := m.client.locator.current()
+func (m *Member) tryJoin(ctx context.Context, to *controller, former leases.Predecessors) error {
 	if to == nil || !m.client.locator.following() {
 		return errNoController
 	}
