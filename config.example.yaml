@@ -540,7 +540,8 @@ groups:
   # limits the stored state of a group's members to 12 MiB.
   max_roster_bytes: 64MiB
 
-  # The maximum size of the state of all groups together (default 256MiB).
+  # The maximum size of the state of all groups together (default 256MiB). The
+  # durable coordinator accepts no new group once seven eighths of it are used.
   memory_budget: 256MiB
 
   # Controls whether each member's client ID and host are kept and returned by

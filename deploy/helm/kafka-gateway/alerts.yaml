@@ -48,7 +48,7 @@ groups:
         for: 1m
         labels: {severity: critical}
         annotations:
-          summary: "The gateway cannot reach Iggy. Restarting the gateway does not help."
+          summary: "The gateway cannot reach Iggy. It reconnects by itself."
           runbook: docs/troubleshooting/alerts.md#kafkagatewayiggydown
       - alert: KafkaGatewayIggySlow
         expr: kafka_gateway_iggy_slow_write_seconds > 0
@@ -64,6 +64,13 @@ groups:
         annotations:
           summary: "The gateways do not have exactly one controller."
           runbook: docs/troubleshooting/alerts.md#kafkagatewaynocontroller
+      - alert: KafkaGatewayExcluded
+        expr: kafka_gateway_scale_out_excluded == 1
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "The gateway cannot join the controller, and serves no clients. /readyz names the controller."
+          runbook: docs/troubleshooting/alerts.md#kafkagatewayexcluded
       - alert: KafkaGatewayLeaderlessPartitions
         expr: kafka_gateway_scale_out_leaderless_partitions > 0
         for: 1m
@@ -308,6 +315,13 @@ groups:
         annotations:
           summary: "The lag of {{ $value }} groups is omitted. Delete unused groups, or raise metrics.lag_series_max."
           runbook: docs/troubleshooting/alerts.md#kafkagatewaylagincomplete
+      - alert: KafkaGatewayLimitNearlyReached
+        expr: kafka_gateway_limit_used_ratio >= 0.75
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $value | humanizePercentage }} of the limit {{ $labels.limit }} is used, which all clients share. Delete leftover groups or schemas."
+          runbook: docs/troubleshooting/alerts.md#kafkagatewaylimitnearlyreached
       - alert: KafkaGatewayShareRecordsDropped
         expr: increase(kafka_gateway_share_delivery_limit_records_total{outcome="dropped"}[1h]) > 0
         labels: {severity: warning}
