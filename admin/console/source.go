@@ -107,7 +107,7 @@ func (ra recordActions) makeEditable(ctx context.Context, s *sourceRecord) {
 		} else if decoded != nil {
 			value, s.schema = decoded.JSON, decoded.Schema
 			if decoded.Incomplete != nil {
-				s.ValueNote = "The value was not decoded in full: " + decoded.Incomplete.Error()
+				s.ValueNote = "The value was decoded with a warning: " + decoded.Incomplete.Error()
 			}
 		}
 	}

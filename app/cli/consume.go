@@ -33,7 +33,8 @@ type consumer struct {
 	registry      registryFlags
 }
 
-const outputHelp = `%v prints a tombstone as an empty value; --json prints it as null.
+const outputHelp = `%v prints a tombstone as an empty value. In JSON, a tombstone has a null value and no
+value_base64.
 
 --group commits whatever a pipe has taken, even if the program behind the pipe never
 processes it, as with "| head". To take a number of records, use --num.`

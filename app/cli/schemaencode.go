@@ -117,7 +117,8 @@ func (f *fieldEncoder) warnOfOtherSchema(r *inputRecord, source *schemas.Schema,
 		"choose a version with --%[1]s-version, or %[4]s", f.name, source, f.encoder.ID(), copyRaw))
 }
 
-const copyRaw = "copy the bytes with consume and produce without --registry"
+// copyRaw names the empty flag, because a profile's registry applies without it.
+const copyRaw = "copy the bytes by giving consume and produce --registry ''"
 
 // encode replaces the JSON in data, which is the record's key or value, with its serialized form. A
 // null stays null. If the input came from "consume --json", info tells how that command
@@ -127,7 +128,7 @@ const copyRaw = "copy the bytes with consume and produce without --registry"
 func (f *fieldEncoder) encode(r *kgo.Record, data *[]byte, info decodeInfo) (err error) {
 	switch {
 	case info.warning != "":
-		return fmt.Errorf("the %s was not decoded in full (%s); %s, or remove %[1]s_warning to accept that", f.name, info.warning, copyRaw)
+		return fmt.Errorf("the %s was decoded with a warning (%s); %s, or remove %[1]s_warning to accept that", f.name, info.warning, copyRaw)
 	// The input may come from kcat, which prints null for a field that it cannot decode.
 	case info.failure != "" && (f.encoder != nil || *data == nil):
 		return fmt.Errorf("the %s could not be decoded (%s); %s", f.name, info.failure, copyRaw)

@@ -182,7 +182,7 @@ func TestCopyWithSchemas(t *testing.T) {
 		{cancelled, "@events --value-message Placed", "the type would change from Protobuf Cancelled"},
 		{cancelled, "@cancelled", "the type would change from Protobuf Cancelled"},
 		{avro, "@placed", "the type would change from Avro Cancelled"},
-		{incomplete, "@events", "the value was not decoded in full (field 2 is left out"},
+		{incomplete, "@events", "the value was decoded with a warning (field 2 is left out"},
 		{`{"value":"{}","value_error":"unreachable"}`, "@events", "the value could not be decoded (unreachable)"},
 	} {
 		_, err := run(c.input, "produce refused -f json REGISTRY --value-subject "+c.flags)

@@ -1,6 +1,7 @@
 package cli_test
 
 import (
+	"io"
 	"strings"
 	"testing"
 
@@ -39,4 +40,9 @@ func TestCommandsWarnOfAnAmbiguousSchema(t *testing.T) {
 	out, notes = run("", "consume orders -o :end --registry builtin")
 	require.Equal(t, value+"\n", out)
 	require.Contains(t, notes, "the value may be misread: the schema reaches several versions of one type")
+
+	out, _ = run("", "consume orders -o :end --json --registry builtin")
+	err := cli.RunWithInput(t.Context(), strings.Fields("produce orders -f json --registry builtin -b "+addr), nil, strings.NewReader(out), io.Discard, io.Discard)
+	require.ErrorContains(t, err, "the value was decoded with a warning (the schema reaches several versions of one type")
+	require.ErrorContains(t, err, "--registry ''", "leaving the flag out would use a profile's registry")
 }
