@@ -124,6 +124,11 @@ func checkCopy(t *testing.T, binary string) {
 	s.copyOrders(page)
 	require.Equal(t, want, withoutOffsets(s.records("orders-copy")))
 
+	// The comparison would take a second copy of each record for one that the original has compacted.
+	_, err := s.try(page.Block(t, "produce orders-copy"))
+	require.ErrorContains(t, err, "TOPIC_ALREADY_EXISTS")
+	require.Equal(t, want, withoutOffsets(s.records("orders-copy")))
+
 	s.must(replace(t, page.Block(t, "groups reset"), "billing", "workers"))
 	require.Empty(t, s.unread("billing", "orders-copy"))
 	s.produce(s.client(), customerRecords("orders-copy", microsSchema, 0)...)
@@ -250,6 +255,10 @@ func checkResets(t *testing.T, binary string) {
 	require.NoError(t, err)
 	s.must(replace(t, page.Block(t, "--to-offset"), "--to-offset 3", fmt.Sprint("--to-offset ", found+1)))
 	require.Equal(t, all[bad+1:], s.unread("billing", "payments"))
+
+	// A group that reads aborted records fails on the first of them instead.
+	uncommitted := replace(t, page.Block(t, "consume"), inline(t, page, "--read-committed"), "")
+	require.Contains(t, s.must(replace(t, uncommitted, "-o 2", fmt.Sprint("-o ", committed))), fmt.Sprintf("offset %d:", committed))
 }
 
 func checkLeavingIggy(t *testing.T, binary string) {
