@@ -16,6 +16,7 @@ import (
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/core/record"
 	"github.com/iggykafka/gateway/internal/groups/share"
+	"github.com/iggykafka/gateway/internal/requests"
 )
 
 const (
@@ -60,7 +61,7 @@ func passedFilters(ctx context.Context) (context.Context, *fetchFilters) {
 		return ctx, passed
 	}
 	passed := new(fetchFilters)
-	return context.WithValue(ctx, fetchFiltersKey{}, passed), passed
+	return context.WithValue(requests.WithFilter(ctx), fetchFiltersKey{}, passed), passed
 }
 
 func (filters fetchFilters) cover(topic string) bool {

@@ -97,7 +97,7 @@ func (fs *fetchState) updateSession(incremental bool) {
 			s.markPending(p)
 		}
 		if e.exceedsQuota {
-			s.moveToEnd(p) // waiting for the quota would not help, so it loses its turn in any case
+			s.moveToEnd(p) // the quota may never let it through, so it loses its turn in any case
 		}
 		p.rankIfWithheld = p.rank
 		if len(e.records) > 0 {

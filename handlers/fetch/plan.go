@@ -8,11 +8,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/iggykafka/gateway/internal/requests/storewait"
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/distinct"
 	"github.com/iggykafka/gateway/core/errcode"
 	"github.com/iggykafka/gateway/core/handler"
+	"github.com/iggykafka/gateway/internal/requests/storewait"
 )
 
 // This file holds the state of one Fetch request. plan turns the request into entries, one for each
@@ -65,7 +65,7 @@ type entry struct {
 	countErr  error // the error from the last attempt to count those bytes
 	bounds    backend.Bounds
 	records   []byte
-	// exceedsQuota is set if the next record is larger than any response that the client's quota allows.
+	// exceedsQuota is set if the next record alone is larger than the burst of the client's quota.
 	exceedsQuota bool
 	// stable is the latest snapshot of the partition's transaction state. For read_committed, it is
 	// taken before the records are read.

@@ -209,42 +209,6 @@ func (fs *fetchState) accept(ctx context.Context, s *space, r *partitionRead) (n
 	return 0, nil
 }
 
-// maxPassedOver limits how many records a request reads in vain because they exceed the quota.
-const maxPassedOver = 8
-
-// fitToQuota returns what the response holds of its first batch, which exceeds the size limit.
-//
-// fs.call.MaxBytes is the largest response that the client's quota allows at once. A larger one
-// would be throttled to an empty response on every retry. So split cuts the batch down to about
-// half of that size. If even one record is too large, it is left out in favor of the partitions
-// after it, which it would block. Without such a partition it stays, and the client is throttled.
-func (fs *fetchState) fitToQuota(ctx context.Context, s *space, e *entry, batch []byte) []byte {
-	burst := fs.call.MaxBytes()
-	if len(batch) <= burst {
-		return batch
-	}
-	// If the batch is compacted, the part that split keeps may have no records, so check for a gap
-	// again.
-	batch = fs.markGap(ctx, s, e, split(ctx, s.memory, batch, e.requested.FetchOffset, burst/2))
-	e.exceedsQuota = len(batch) > burst
-	if !e.exceedsQuota || s.passedOver == maxPassedOver || !fs.hasRecordsAfter(e) {
-		return batch
-	}
-	s.passedOver++
-	e.aborted = nil
-	return nil
-}
-
-// hasRecordsAfter reports whether a partition that is read after e has records for the client.
-func (fs *fetchState) hasRecordsAfter(e *entry) bool {
-	for i := len(fs.entries) - 1; &fs.entries[i] != e; i-- {
-		if later := &fs.entries[i]; later.code == 0 && later.available > 0 {
-			return true
-		}
-	}
-	return false
-}
-
 // markGap handles offsets that have no records, as after compaction. Some clients cannot advance
 // past an empty batch. So if the batches have no record at or after the fetch offset, markGap
 // replaces them with a synthetic transaction marker, which all clients skip; see package gapmarker.

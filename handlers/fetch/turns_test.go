@@ -14,8 +14,12 @@ import (
 	"github.com/iggykafka/gateway/handlers/fetch"
 )
 
-// quotaBurst is the size of the largest response that the quota allows.
-const quotaBurst = 10_000
+const (
+	// quotaBurst is the size of the largest response that the quota allows an idle client.
+	quotaBurst = 10_000
+	// neverPasses is the size of a record that the quota never lets through.
+	neverPasses = 3 * quotaBurst
+)
 
 func underQuota() handler.Call { return handler.Call{Account: &handlertest.Account{Most: quotaBurst}} }
 
@@ -28,10 +32,12 @@ type throttledReader struct {
 	moved   []ask // what the session has yet to be told
 	// maxBytes limits each response, and half of it each partition.
 	maxBytes int32
+	// allowance is the size of the largest response that the quota lets through now.
+	allowance int
 }
 
 func newThrottledReader(t *testing.T, topics, concurrentReads int, maxBytes int32) *throttledReader {
-	r := &throttledReader{offsets: map[string]int64{}, maxBytes: maxBytes}
+	r := &throttledReader{offsets: map[string]int64{}, maxBytes: maxBytes, allowance: quotaBurst}
 	for i := range topics {
 		r.topics = append(r.topics, fmt.Sprint("t", i))
 	}
@@ -75,7 +81,7 @@ func (r *throttledReader) poll(overQuota bool) (served map[string]bool, delivere
 			size += batch
 		}
 	}
-	if overQuota || size > quotaBurst {
+	if overQuota || size > r.allowance {
 		if r.handler.Spec().Throttled(resp).(*kmsg.FetchResponse).SessionID == 0 {
 			r.id, r.epoch = 0, 0
 		}
@@ -107,7 +113,7 @@ func TestEveryPartitionGetsItsTurn(t *testing.T) {
 		}
 		stuck, active := shuffled[:random.IntN(3)], shuffled[2:4+random.IntN(7)]
 		for _, topic := range stuck {
-			r.store.add(t, topic, 0, quotaBurst+1)
+			r.store.add(t, topic, 0, neverPasses)
 		}
 		trickling, passedOver := random.IntN(len(active)), map[string]int{}
 		// A steady quota withholds the same number of responses after each that it delivers.
@@ -140,12 +146,37 @@ func TestEveryPartitionGetsItsTurn(t *testing.T) {
 	}
 }
 
+// A quota lets a busy client exceed the burst at times. A record of such a size must keep getting
+// its chance beside busy partitions, and must not block them until it passes.
+func TestRecordJustAboveTheBurstIsDelivered(t *testing.T) {
+	for _, size := range []int{quotaBurst + 1, neverPasses - 1} {
+		r := newThrottledReader(t, 3, 1, mib)
+		r.poll(false)
+		r.store.add(t, "t0", 0, size)
+		pollTwice := func() {
+			r.store.add(t, "t1", 0, 100)
+			r.store.add(t, "t2", 0, 100)
+			r.poll(false)
+			r.store.add(t, "t1", 0, 100)
+			r.poll(false)
+		}
+		for range 5 {
+			pollTwice()
+			require.Zero(t, r.lag("t2"), "size %d", size)
+		}
+		require.EqualValues(t, 1, r.lag("t0"), "size %d", size)
+		r.allowance = size
+		pollTwice()
+		require.Zero(t, r.lag("t0"), "size %d", size)
+	}
+}
+
 // A request passes over only a few records that exceed the quota. The next one goes on from there.
 func TestManyRecordsExceedTheQuota(t *testing.T) {
 	r := newThrottledReader(t, 12, 1, mib)
 	r.poll(false)
 	for _, topic := range r.topics[:11] {
-		r.store.add(t, topic, 0, quotaBurst+1)
+		r.store.add(t, topic, 0, neverPasses)
 	}
 	r.store.add(t, "t11", 0, 100)
 	_, delivered := r.poll(false)
@@ -157,7 +188,7 @@ func TestManyRecordsExceedTheQuota(t *testing.T) {
 
 func TestFetchWithoutSessionKeepsItsOrderUnderAQuota(t *testing.T) {
 	f := store("a", "b", "c")
-	f.add(t, "a", 0, quotaBurst+1)
+	f.add(t, "a", 0, neverPasses)
 	f.add(t, "b", 0, quotaBurst)
 	f.add(t, "c", 0, 100)
 	h := fetch.New(f, limits)
@@ -173,5 +204,5 @@ func TestFetchWithoutSessionKeepsItsOrderUnderAQuota(t *testing.T) {
 	for range 3 {
 		require.Equal(t, []got{{"a", 0, 0, 0, 1, nil}, {"b", 0, 0, 0, 1, []int{quotaBurst}}, {"c", 0, 0, 0, 1, nil}}, send(a, b, c))
 	}
-	require.Equal(t, []got{{"a", 0, 0, 0, 1, []int{quotaBurst + 1}}}, send(a), "alone, the record makes the quota throttle the client")
+	require.Equal(t, []got{{"a", 0, 0, 0, 1, []int{neverPasses}}}, send(a), "alone, the record makes the quota throttle the client")
 }
