@@ -72,7 +72,7 @@ packages-with = $(sort $(dir $(shell $(FIND_GO) -name '*_test.go' -exec grep -lE
 .DEFAULT_GOAL := help
 .PHONY: test test-system test-full test-race test-race-short test-clients test-clients-short test-iggy test-rust test-stress test-scale-out
 .PHONY: help build dist run test-replaced test-compat simulate mutants mutate mutate-store lint lint-cgo generate tidy fuzz bench clean
-.PHONY: install-clients test-upgrade test-iggy-commands test-iggy-images lint-format lint-darwin lint-windows lint-vet lint-analyzers lint-workflows
+.PHONY: install-clients test-upgrade test-iggy-commands test-iggy-images lint-format lint-modules lint-darwin lint-windows lint-vet lint-analyzers lint-workflows
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z-]+:.*## /{printf "  make %-18s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -236,11 +236,19 @@ mutate-store: ## the same for the whole embedded store
 test-compat: ## compare the exported Go API with the last release
 	scripts/check-api.sh
 
-lint: lint-format lint-darwin lint-windows lint-vet lint-analyzers ## gofmt, type checks for macOS and Windows, go vet, staticcheck and gosec
+lint: lint-format lint-modules lint-darwin lint-windows lint-vet lint-analyzers ## gofmt, go mod tidy, type checks for macOS and Windows, go vet, staticcheck and gosec
 
 lint-format:
 	@unformatted=$$($(FIND_GO) -exec gofmt -l {} +); \
 	if [ -n "$$unformatted" ]; then echo "not formatted (run gofmt -w):"; echo "$$unformatted"; exit 1; fi
+
+# go mod tidy also downloads what the tests of our dependencies import, which no other target needs. If a download
+# fails, the second attempt continues with the modules that are still missing.
+lint-modules:
+	@for folder in . $(EXAMPLES); do \
+		(cd $$folder && { $(GO) mod tidy -diff >/dev/null || $(GO) mod tidy -diff; }) || \
+			{ echo "go mod tidy -diff failed in $$folder; if it has printed a difference, run make tidy"; exit 1; }; \
+	done
 
 lint-darwin:
 	GOGC=400 $(GO) run ./internal/test/typecheck darwin arm64 ./...

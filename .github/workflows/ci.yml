@@ -21,7 +21,7 @@ jobs:
       matrix:
         # These are all steps of .ci/run but test-iggy, which has its own workflow.
         steps:
-          - lint-format lint-darwin lint-windows lint-vet
+          - lint-format lint-modules lint-darwin lint-windows lint-vet
           - lint-analyzers
           - test
           - test-compat test-upgrade

@@ -16,8 +16,8 @@ import (
 )
 
 var defaultSteps = []string{
-	"install-clients", "lint-format", "lint-darwin", "lint-windows", "test-compat", "lint-vet", "test", "lint-analyzers",
-	"test-upgrade", "test-clients-short", "test-race-short", "test-system",
+	"install-clients", "lint-format", "lint-modules", "lint-darwin", "lint-windows", "test-compat", "lint-vet", "test",
+	"lint-analyzers", "test-upgrade", "test-clients-short", "test-race-short", "test-system",
 }
 
 // newCI returns a Git repository without a remote or a tag. A step runs the script ~/STEP, if there is one.
