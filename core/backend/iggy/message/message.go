@@ -6,16 +6,16 @@ import (
 	iggcon "github.com/apache/iggy/foreign/go/contracts"
 )
 
-// Record is a Kafka record as it lies in a log. Nil means null, for keys,
-// values and header values; a slice of length 0 means empty.
+// Record is a decoded Kafka record. A nil key, value or header value is null, which differs from an empty
+// slice.
 type Record struct {
-	Timestamp int64 // ms since the epoch; -1: none
+	Timestamp int64 // in ms since the epoch, or -1 if the record has none
 	Key       []byte
 	Value     []byte
 	Headers   []Header
 }
 
-// Header is one header of a record. Names may repeat; the order counts.
+// Header is one header of a Kafka record. A record's headers keep their order, and their names may repeat.
 type Header struct {
 	Name  []byte
 	Value []byte
@@ -24,29 +24,31 @@ type Header struct {
 // Message is an Iggy message.
 type Message = iggcon.IggyMessage
 
-// ID is the id of a message; see NewID.
+// ID is the 128-bit ID of an Iggy message; see [NewID].
 type ID = iggcon.MessageID
 
-// The bounds of an Iggy server, in bytes.
+// These are the sizes and limits of Iggy's message format, in bytes.
 const (
-	// MaxPayload is the largest payload of a message; none is empty.
+	// MaxPayload is the maximum size of a message's payload. Iggy also refuses an empty one.
 	MaxPayload = 64_000_000
-	// MaxUserHeaders is the largest block of user headers.
+	// MaxUserHeaders is the maximum size of all encoded user headers of a message.
 	MaxUserHeaders = 100_000
-	// maxField is the longest name or value of a user header; none is empty.
+	// maxField is the maximum length of a user header's name or value. Neither may be empty.
 	maxField = 255
-	// Overhead is what a message takes in a request or a reply beside its
-	// payload and its user headers: its header, and its place in the index that
-	// a request has.
-	Overhead = iggcon.MessageHeaderSize + 16
+	// fixedHeaderSize is the size of a message's fixed header. The SDK for Iggy 0.9 has no constant for it,
+	// and native programs must be able to compile this package with that SDK.
+	fixedHeaderSize = 64
+	// Overhead is what a message adds to a request besides its payload and its user headers: its fixed header,
+	// and its 16-byte entry in the request's index.
+	Overhead = fixedHeaderSize + 16
 )
 
 var (
-	// ErrTooLarge: the record does not fit into a message of Iggy, or the
-	// messages of a batch are more than they may be.
+	// ErrTooLarge means that a record does not fit into an Iggy message, or that the messages of a batch
+	// exceed Limits.MaxBytes.
 	ErrTooLarge = errors.New("record too large for an Iggy message")
-	// ErrUnreadable: the message says that a gateway wrote it and cannot be
-	// read: an unknown version, a broken envelope; or its user headers cannot be
-	// read at all. It is skipped as a gap.
+	// ErrUnreadable means that a message cannot be converted into a record. Either its user headers are
+	// malformed, or it claims to be from a gateway and has an unknown version or a corrupt envelope. Consumers
+	// see a gap at its offset.
 	ErrUnreadable = errors.New("unreadable message")
 )

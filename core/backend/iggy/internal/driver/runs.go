@@ -45,6 +45,9 @@ const (
 	smallestRun = 1 << 10
 	// recordGrowth is about how much longer a message is than its record: the header, and the
 	// user headers of a transactional record with a key and a writer epoch.
+	//
+	// The SDK for Iggy 0.9 has no MessageHeaderSize, so this package does not compile with it. Do not just
+	// replace the constant: that SDK decodes Iggy 0.8's list of topics as empty, without an error.
 	recordGrowth = iggcon.MessageHeaderSize + 128
 	// maxExpectedRun is the most memory that the record count of a batch alone can claim.
 	maxExpectedRun = 4 << 20
