@@ -1,4 +1,9 @@
 // Package tasks tracks the goroutines that the embedded store waits for before it closes its files.
+//
+// It differs from internal/util/tasks in one way, which the store relies on: a task can start another one
+// while Stop is waiting. Say that the compactor rolls a segment just as the store closes. The roll starts a
+// task that syncs the old segment, and waits for it without a deadline. The group of internal/util/tasks would
+// drop that task, so the compactor would never return, and neither would Stop.
 package tasks
 
 import (
@@ -20,7 +25,7 @@ func New() *Group {
 	return g
 }
 
-// Go runs a task in a goroutine.
+// Go runs a task in a goroutine, even if the group's context is already canceled.
 func (g *Group) Go(task func()) { g.running.Go(task) }
 
 // Context is canceled when the tasks must stop.

@@ -20,3 +20,18 @@ func TestStopCancelsTheTasksAndWaitsForThem(t *testing.T) {
 	g.Stop()
 	require.True(t, ended)
 }
+
+// The compactor waits like this for the sync that precedes a roll.
+func TestTaskCanAwaitAnotherDuringStop(t *testing.T) {
+	g := New()
+	ended := false
+	g.Go(func() {
+		<-g.Context().Done()
+		synced := make(chan struct{})
+		g.Go(func() { close(synced) })
+		<-synced
+		ended = true
+	})
+	g.Stop()
+	require.True(t, ended)
+}
