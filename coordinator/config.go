@@ -100,7 +100,8 @@ func (s Switch) Or(auto Switch) Switch {
 	return s
 }
 
-// DefaultConfig returns the default configuration.
+// DefaultConfig returns the default configuration. As in Kafka, a new group waits three seconds for more
+// members, so a test usually sets InitialRebalanceDelay to zero.
 func DefaultConfig() Config {
 	return Config{
 		MinSessionTimeout:     6 * time.Second,

@@ -9,6 +9,7 @@
 // To stop a gateway during a test and start it again, use [Run] instead of [Start].
 //
 // The initial rebalance delay of groups is zero, so that tests are fast; use Config to restore it.
+// That does not apply to a coordinator that you create yourself and pass to [Coordinator].
 // The gateway's warnings and errors go to the test's log.
 package gatewaytest
 
@@ -80,8 +81,19 @@ func Plugins(modules ...fx.Option) fx.Option {
 	return newOption(func(s *setup) { s.plugins = fx.Options(modules...) })
 }
 
-// Coordinator replaces the gateway's group coordinator with c, also in a list that [Plugins] gives.
-// Plugins can still wrap c with their decorators, and an fx.Decorate gets the result.
+// Coordinator replaces the gateway's group coordinator with c, also in a list that [Plugins] gives. Plugins
+// can still wrap c with their decorators, and an fx.Decorate gets the result.
+//
+// The gateway neither configures, starts nor stops c. With a real coordinator, the test must do that, as the
+// example shows:
+//
+//   - The gateway's groups settings do not reach c. With coordinator.DefaultConfig(), each new group waits
+//     three seconds for more members, so set InitialRebalanceDelay to zero.
+//   - Call Start on a coordinator from durable.New, and Stop after the gateway has stopped. Without Start, it
+//     never loads its groups, and clients wait or retry for ever without an error.
+//
+// To use the built-in durable coordinator unchanged, it is simpler to set Groups.Coordinator to "durable" with
+// [Config].
 func Coordinator(c coordinator.Coordinator) fx.Option {
 	return newOption(func(s *setup) { s.coordinator = &fixedCoordinator{c} })
 }

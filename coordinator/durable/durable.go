@@ -48,8 +48,11 @@ var (
 	_ coordinator.Persistent     = (*Coordinator)(nil)
 )
 
-// New returns a coordinator that has no groups until it is started. The
-// configuration must be valid.
+// New returns a coordinator that is not started yet. The configuration must be valid.
+//
+// The caller must call [Coordinator.Start], also if it passes the coordinator to gatewaytest.Coordinator.
+// Until then, requests get COORDINATOR_LOAD_IN_PROGRESS, which clients retry silently, and Describe and List
+// block. [Module] and [Candidate] start and stop their coordinator themselves.
 func New(cfg coordinator.Config, store coordinator.Ledger, log *zap.Logger, opts ...host.Option) *Coordinator {
 	cfg.RetainClientIdentity = cfg.RetainClientIdentity.Or(coordinator.On)
 	c := &Coordinator{cfg: cfg, store: store, log: log, shutDown: func() {}, loaded: make(chan struct{})}

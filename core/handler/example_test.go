@@ -26,7 +26,8 @@ func Example() {
 	spec := h.Spec()
 	fmt.Printf("key %d, versions %d to %d\n", spec.Key, spec.Min, spec.Max)
 
-	resp, err := h.Handle(context.Background(), handler.Call{}, &kmsg.DeleteGroupsRequest{Groups: []string{"billing"}})
+	call := handler.Call{MaxFrame: 1 << 20} // with the zero value, no response would fit
+	resp, err := h.Handle(context.Background(), call, &kmsg.DeleteGroupsRequest{Groups: []string{"billing"}})
 	if err != nil {
 		log.Fatal(err)
 	}

@@ -35,7 +35,8 @@
 // # Testing a handler
 //
 // [github.com/iggykafka/gateway/core/handlertest] checks a handler's schema and declared checks, and has fakes
-// for [Call.Access] and [Call.Memory]. To use a real client, pass the plugin to
+// for [Call.Access] and [Call.Memory]. A test that calls Handle directly must set [Call.MaxFrame], as in
+// handler.Call{MaxFrame: 1 << 20}. To use a real client, pass the plugin to
 // [github.com/iggykafka/gateway/app/gatewaytest.Start].
 //
 // # Errors
@@ -206,6 +207,9 @@ type Call struct {
 	// prefix. A larger response closes the connection. If the size of a response depends on
 	// stored state, the handler should compute it before building the response. The largest of
 	// its [Spec.Parts] does not count, provided that it is within this limit itself.
+	//
+	// Zero does not mean unlimited. The gateway always sets MaxFrame, but a test that builds its own
+	// Call must do so too, or a handler that checks this limit refuses every response.
 	MaxFrame int
 	// APIs lists the version ranges that ApiVersions advertises, one for each API, sorted
 	// by key.
