@@ -171,22 +171,27 @@ func TestDocsListEveryConfig(t *testing.T) {
 	require.NoError(t, err)
 	_, section, _ := strings.Cut(string(page), "\n## Topic configs\n")
 	section, _, _ = strings.Cut(section, "\n## ")
-	var want, got []string
+	describe := func(name string, embedded, iggy bool) string {
+		effect := map[bool]string{true: "takes effect", false: "has no effect"}
+		return fmt.Sprintf("%s %s in the embedded store, and %s on Iggy", name, effect[embedded], effect[iggy])
+	}
+	var defined, documented []string
 	for _, d := range catalog(t, nil).Definitions() {
 		embeddedOnly := strings.Contains(d.Documentation, "in the embedded store")
-		want = append(want, fmt.Sprint(d.Name, " ", d.Effective, " ", d.Effective && !embeddedOnly))
+		defined = append(defined, describe(d.Name, d.Effective, d.Effective && !embeddedOnly))
 	}
 	for _, row := range regexp.MustCompile("(?m)^\\| `(.+?)` \\| (Yes|No) \\| (Yes|Partly|No) \\|").FindAllStringSubmatch(section, -1) {
-		got = append(got, fmt.Sprint(row[1], " ", row[2] != "No", " ", row[3] != "No"))
+		documented = append(documented, describe(row[1], row[2] != "No", row[3] != "No"))
 	}
-	for title, effect := range map[string]string{"on both backends:": " true true", "These have no effect:": " false false"} {
+	for title, effective := range map[string]bool{"on both backends:": true, "These have no effect:": false} {
 		_, list, _ := strings.Cut(section, title)
 		list, _, _ = strings.Cut(list, "\n\n")
 		for _, name := range regexp.MustCompile("`(.+?)`").FindAllStringSubmatch(list, -1) {
-			got = append(got, name[1]+effect)
+			documented = append(documented, describe(name[1], effective, effective))
 		}
 	}
-	require.ElementsMatch(t, want, got)
+	require.ElementsMatch(t, defined, documented, `List A is from definitions.go, and list B from "Topic configs" in docs/compatibility.md. `+
+		`An effective config counts as having no effect on Iggy if its documentation contains "in the embedded store".`)
 }
 
 // Blanks do not count for a number, and are kept and shown all the same.
