@@ -1,5 +1,4 @@
-// Package cluster holds what several handlers tell clients about the cluster:
-// its id and its brokers.
+// Package cluster gives handlers what they report to clients about the cluster: its ID and its brokers.
 //
 // This package is for authors of handlers that describe the cluster, as Metadata does.
 package cluster
@@ -12,30 +11,33 @@ import (
 	"github.com/iggykafka/gateway/core/settings"
 )
 
-// IDs finds the id of the cluster; backend.Backend does.
+// IDs is the source of the cluster ID. Every [backend.Backend] implements it.
 type IDs interface {
 	ClusterID(context.Context) (string, error)
 }
 
-// Cluster is the cluster of a gateway. Without [backend.Gateways], the gateway is its only
-// broker and its controller. It is safe for concurrent use.
+// Cluster describes the Kafka cluster that clients see. Unless the backend has [backend.Gateways], this
+// gateway is its only broker and its controller. It is safe for concurrent use.
 type Cluster struct {
+	// Node is this gateway's own identity as a broker.
 	Node *settings.Node
 	ids  IDs
 	id   atomic.Pointer[string]
 }
 
-// New returns the cluster of a node, whose id ids keeps.
+// New returns the cluster that node belongs to. Pass the backend as ids, because [Cluster.Gateways] looks for
+// its capability there.
 func New(ids IDs, node *settings.Node) *Cluster { return &Cluster{Node: node, ids: ids} }
 
-// Gateways returns that capability of the backend that New was given, or nil.
+// Gateways returns the backend's view of several active gateways, or nil if the backend does not have that
+// capability.
 func (c *Cluster) Gateways() backend.Gateways {
 	gateways, _ := backend.As[backend.Gateways](c.ids)
 	return gateways
 }
 
-// ID returns the cluster's id. It never changes, so the backend is asked until
-// it has answered once; its error is returned as it is.
+// ID returns the cluster ID. That never changes, so the backend's first successful result is cached. An error
+// of the backend is returned unchanged, and the next call tries again.
 func (c *Cluster) ID(ctx context.Context) (string, error) {
 	if id := c.id.Load(); id != nil {
 		return *id, nil

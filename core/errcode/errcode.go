@@ -1,7 +1,35 @@
-// Package errcode turns the errors of a backend into Kafka error codes: the one
-// place where the two meet. What a code should be depends on who reads it, so
-// there is a function for each kind of request; all but −1 make stock clients
-// try again.
+// Package errcode maps the errors of a storage backend to the Kafka error codes that a handler puts into its
+// response. Clients react differently to the same code in different APIs, so there is a function for each kind
+// of request. Each returns 0 (NONE) for a nil error.
+//
+// # Errors that have the same code in every API
+//
+// These errors of package backend describe the request. Clients retry only some of their codes.
+//
+//	ErrUnknownTopic, ErrUnknownPartition   UNKNOWN_TOPIC_OR_PARTITION
+//	ErrInternalTopic, ErrTopicCollides     INVALID_TOPIC_EXCEPTION
+//	ErrTopicExists                         TOPIC_ALREADY_EXISTS
+//	ErrTooManyTopics                       POLICY_VIOLATION
+//	ErrPartitionCount                      INVALID_PARTITIONS
+//	ErrOffsetOutOfRange                    OFFSET_OUT_OF_RANGE
+//	ErrOutOfOrderSequence                  OUT_OF_ORDER_SEQUENCE_NUMBER
+//	ErrInvalidProducerEpoch                INVALID_PRODUCER_EPOCH
+//	ErrInvalidTxnState                     INVALID_TXN_STATE
+//	ErrCoordinatorFenced                   TRANSACTION_COORDINATOR_FENCED
+//	ErrTooLarge                            MESSAGE_TOO_LARGE, except in ForOffsets
+//	ErrMirror                              NOT_ENOUGH_REPLICAS
+//	ErrNotMirror                           INVALID_TOPIC_EXCEPTION
+//	*ConfigError                           INVALID_CONFIG
+//
+// # Errors whose code depends on the API
+//
+// Each function chooses a retriable code for three failures of the backend itself:
+//
+//   - The backend is unavailable: [backend.ErrUnavailable].
+//   - The outcome is unknown: [backend.ErrOutcomeUnknown], or the error of a context that has ended.
+//   - The storage has failed: [backend.ErrStorage].
+//
+// Any other error becomes UNKNOWN_SERVER_ERROR (-1), which is not retriable.
 package errcode
 
 import (
@@ -13,20 +41,24 @@ import (
 	"github.com/iggykafka/gateway/core/backend"
 )
 
-// ForPartition is the code of an error about the log of a partition: of Produce,
-// ListOffsets, DeleteRecords, OffsetForLeaderEpoch and DescribeProducers; 0 for nil.
+// ForPartition returns the error code for a failed operation on a partition's log, as in Produce, ListOffsets,
+// DeleteRecords, OffsetForLeaderEpoch and DescribeProducers. An unavailable backend gives
+// NOT_LEADER_OR_FOLLOWER, an unknown outcome REQUEST_TIMED_OUT, and a storage failure KAFKA_STORAGE_ERROR.
 func ForPartition(err error) int16 {
 	return code(err, kerr.NotLeaderForPartition, kerr.RequestTimedOut, kerr.KafkaStorageError)
 }
 
-// ForFetch is the code of an error of Fetch; 0 for nil. It never is
-// REQUEST_TIMED_OUT, which the Java consumer throws at its user.
+// ForFetch returns the error code for a partition in a Fetch response. It is like [ForPartition], but returns
+// NOT_LEADER_OR_FOLLOWER instead of REQUEST_TIMED_OUT, for which the Java consumer would throw an exception to
+// the application.
 func ForFetch(err error) int16 {
 	return code(err, kerr.NotLeaderForPartition, kerr.NotLeaderForPartition, kerr.KafkaStorageError)
 }
 
-// ForOffsets is the code of an error about committed offsets, or other state of a
-// coordinator; 0 for nil.
+// ForOffsets returns the error code for a failed operation on committed offsets, or on other state of a
+// coordinator. An unavailable backend, an unknown outcome and a storage failure all give
+// COORDINATOR_LOAD_IN_PROGRESS. [backend.ErrNotController] gives NOT_COORDINATOR, and [backend.ErrTooLarge]
+// gives INVALID_COMMIT_OFFSET_SIZE.
 func ForOffsets(err error) int16 {
 	switch {
 	case errors.Is(err, backend.ErrTooLarge):
@@ -37,14 +69,16 @@ func ForOffsets(err error) int16 {
 	return code(err, kerr.CoordinatorLoadInProgress, kerr.CoordinatorLoadInProgress, kerr.CoordinatorLoadInProgress)
 }
 
-// ForTopics is the code of an error about topics and configs; 0 for nil.
+// ForTopics returns the error code for a failed operation on topics or their configs, as in CreateTopics. An
+// unavailable backend gives NOT_CONTROLLER, an unknown outcome REQUEST_TIMED_OUT, and a storage failure
+// KAFKA_STORAGE_ERROR.
 func ForTopics(err error) int16 {
 	return code(err, kerr.NotController, kerr.RequestTimedOut, kerr.KafkaStorageError)
 }
 
-// ForLogDirs is the code of an error about where logs lie: of DescribeLogDirs and
-// AlterReplicaLogDirs; 0 for nil. A store that cannot be reached reads as a
-// directory that is offline.
+// ForLogDirs returns the error code for DescribeLogDirs and AlterReplicaLogDirs. An unavailable backend, an
+// unknown outcome and a storage failure all give KAFKA_STORAGE_ERROR, which clients take for an offline log
+// directory. [backend.ErrNotLeader] gives REPLICA_NOT_AVAILABLE.
 func ForLogDirs(err error) int16 {
 	if errors.Is(err, backend.ErrNotLeader) {
 		return kerr.ReplicaNotAvailable.Code
@@ -52,8 +86,9 @@ func ForLogDirs(err error) int16 {
 	return code(err, kerr.KafkaStorageError, kerr.KafkaStorageError, kerr.KafkaStorageError)
 }
 
-// ForLeaderEpoch is the code for the leader epoch that a client believes to be
-// current (KIP-320); 0 if it is right, or −1 to skip the check.
+// ForLeaderEpoch compares the leader epoch in a client's request, believed, with the partition's current one
+// (KIP-320). It returns FENCED_LEADER_EPOCH if the client's is older, and UNKNOWN_LEADER_EPOCH if it is newer.
+// It returns 0 if they are equal, or if the client has sent -1 to skip the check.
 func ForLeaderEpoch(believed, current int32) int16 {
 	switch {
 	case believed == current, believed == -1:
@@ -64,7 +99,7 @@ func ForLeaderEpoch(believed, current int32) int16 {
 	return kerr.FencedLeaderEpoch.Code
 }
 
-// plain holds the errors that mean the same to every request.
+// plain lists the errors that have the same code in every API. The package comment repeats it.
 var plain = []struct {
 	err  error
 	code *kerr.Error

@@ -1,15 +1,24 @@
-// Package guard validates raw request bodies before they are decoded, and
-// manages the process-wide memory budget.
+// Package guard describes the schema of a Kafka request, so that the gateway can validate a body before it
+// decodes it. It also implements the process-wide memory budget.
 //
-// A small valid frame can decode to far more memory than its size: a 64 KiB
-// Metadata request becomes 6 MB of Go values. So each handler declares its
-// request schema as a [Schema], usually with [SchemaOf], and [Schema.Check] walks a body
-// without allocating before the codec sees it. Every count must fit in the remaining
-// bytes. Check also computes the exact memory needed for decoding, which is
-// then charged to the [Budget] or refused.
+// # What a plugin needs
 //
-// Check only returns an error. The handler's policy decides how to respond to a
-// rejected body.
+// A handler needs one function, [SchemaOf], which derives the schema from the request's type:
+//
+//	schema := guard.SchemaOf(new(kmsg.ListGroupsRequest))
+//	h := handler.New(0, 5, schema, handler.CloseConnection, list)
+//
+// [Body] and the functions that return a [Field] write a schema by hand instead. [Budget] and [Lease] are for
+// the gateway's server. A handler reserves memory with the Reserve method of handler.Call.
+//
+// # Why requests have a schema
+//
+// A small valid frame can decode to far more memory than its size: a 64 KiB Metadata request becomes 6 MB of
+// Go values. So [Schema.Check] walks a body without allocating before the codec sees it. Every count must fit
+// in the remaining bytes. Check also computes the exact memory needed for decoding, which is then charged to
+// the [Budget] or refused.
+//
+// Check only returns an error. The handler's policy decides how to respond to a rejected body.
 package guard
 
 import "reflect"

@@ -13,17 +13,17 @@ import (
 	"github.com/iggykafka/gateway/core/security"
 )
 
-// Right is one operation on one resource. The name "*" is every resource of the
-// type. Nothing is implied: who may READ a topic may not DESCRIBE it unless a
-// right says so, which shows what a handler really asks.
+// Right is the permission to perform one operation on one resource. The resource name "*" matches every
+// resource of its type. Unlike a Kafka ACL, a Right implies no other: READ on a topic does not allow DESCRIBE
+// on it. A test therefore shows exactly which permissions a handler checks.
 type Right struct {
 	Operation kmsg.ACLOperation
 	On        security.Resource
 }
 
-// ParseRight reads a right as scenarios write it, "read:topic:orders": operation
-// and type are Kafka's names in any case, the name may hold colons. The cluster
-// has no name: "alter:cluster".
+// ParseRight parses a permission of the form "operation:type:name", such as "read:topic:orders". The operation
+// and the resource type are Kafka's names, in upper or lower case. The name may contain colons. The cluster
+// needs no name, as in "alter:cluster".
 func ParseRight(s string) (Right, error) {
 	operation, rest, _ := strings.Cut(s, ":")
 	kind, name, named := strings.Cut(rest, ":")
@@ -47,15 +47,17 @@ func (r Right) holds(op kmsg.ACLOperation, on security.Resource) bool {
 	return r.Operation == op && r.On.Type == on.Type && (r.On.Name == "*" || r.On.Name == on.Name)
 }
 
-// Ask is one question that a handler asked.
+// Ask is one authorization check that a handler has made, with its result. [Access.Asked] returns them.
 type Ask struct {
 	Right
-	Quiet   bool // by Shown: a denial is not audited
-	Any     bool // by AllowedAny: the resource has no name
-	Allowed bool // the answer
+	Quiet   bool // a denial is not audited, as with handler.Call.AllowedUnaudited
+	Any     bool // the check was for any resource of the type, so On has no name
+	Allowed bool // the result of the check
 }
 
-// String returns "denied READ topic "a", audited".
+// String describes the check and its result in one line, such as:
+//
+//	denied READ topic "a", audited
 func (a Ask) String() string {
 	verdict, audited := "allowed", ""
 	if !a.Allowed {
@@ -76,22 +78,22 @@ func (a Ask) String() string {
 
 func lower(t kmsg.ACLResourceType) string { return strings.ToLower(t.String()) }
 
-// Access is a handler.Access that allows exactly what it is told to and keeps what
-// it was asked. The zero Access denies everything.
+// Access is a fake authorizer for the field Access of a [handler.Call]. It allows only what its fields grant,
+// and records every check for [Access.Asked]. The zero Access denies everything.
 type Access struct {
-	// All allows everything that Deny does not hold.
+	// All allows everything that is not in Deny.
 	All bool
-	// Allow are the rights that the caller has.
+	// Allow lists the caller's permissions.
 	Allow []Right
-	// Deny are rights that the caller does not have, whatever the others say.
+	// Deny lists permissions that the caller lacks. It overrides All and Allow.
 	Deny []Right
 
 	mu    sync.Mutex
 	asked []Ask
 }
 
-// Allowing returns an Access with rights as ParseRight reads them. It panics when
-// one cannot be read.
+// Allowing returns an Access that grants only the given permissions, each in the form that [ParseRight]
+// accepts. It panics if one is malformed.
 func Allowing(rights ...string) *Access { return &Access{Allow: mustParse(rights)} }
 
 func mustParse(rights []string) []Right {
@@ -106,7 +108,8 @@ func mustParse(rights []string) []Right {
 	return out
 }
 
-// Authorize implements handler.Access.
+// Authorize implements [handler.Access]. It reports whether the fields allow op on the resource, and records
+// the check.
 func (a *Access) Authorize(_ context.Context, op kmsg.ACLOperation, on security.Resource, quiet bool) bool {
 	holds := func(r Right) bool { return r.holds(op, on) }
 	ok := !slices.ContainsFunc(a.Deny, holds) && (a.All || slices.ContainsFunc(a.Allow, holds))
@@ -114,7 +117,8 @@ func (a *Access) Authorize(_ context.Context, op kmsg.ACLOperation, on security.
 	return ok
 }
 
-// AuthorizeAny implements handler.Access.
+// AuthorizeAny implements [handler.Access]. It reports whether All is set or Allow grants op on some resource
+// of the type, and records the check. Only an entry of Deny with the name "*" overrides that.
 func (a *Access) AuthorizeAny(_ context.Context, op kmsg.ACLOperation, on kmsg.ACLResourceType) bool {
 	ofType := func(r Right) bool { return r.Operation == op && r.On.Type == on }
 	every := func(r Right) bool { return ofType(r) && r.On.Name == "*" }
@@ -129,7 +133,7 @@ func (a *Access) keep(ask Ask) {
 	a.asked = append(a.asked, ask)
 }
 
-// Asked returns what was asked since the last call, in order.
+// Asked returns the checks that were made since the previous call of Asked, in order, and forgets them.
 func (a *Access) Asked() []Ask {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -138,8 +142,8 @@ func (a *Access) Asked() []Ask {
 	return asked
 }
 
-// covers reports whether a declared check is what an ask is about. A check of
-// the operation ANY declares Call.Operations, whose asks are quiet.
+// covers reports whether c declares the check a. A declaration with the operation ANY covers every unaudited
+// check of its resource type, because that is how a handler finds a resource's authorized operations.
 func covers(c handler.Check, a Ask) bool {
 	if c.Resource != a.On.Type || c.Any != a.Any {
 		return false
@@ -147,14 +151,14 @@ func covers(c handler.Check, a Ask) bool {
 	return c.Operation == a.Operation || c.Operation == kmsg.ACLOperationAny && a.Quiet
 }
 
-// checksSeen compares what a handler asks with what it declares.
+// checksSeen compares the checks that a handler makes with those that it declares.
 type checksSeen struct {
 	mu   sync.Mutex
 	used map[handler.Check]bool
 }
 
-// see returns the asks that nothing declares, and remembers which declarations
-// were used. One of a certain operation goes before one of any.
+// see returns the checks that no declaration covers, and remembers which declarations were used. A declaration
+// with the operation ANY counts as used only if none with the exact operation matches.
 func (s *checksSeen) see(declared []handler.Check, asked []Ask) (undeclared []Ask) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -180,7 +184,7 @@ func (s *checksSeen) see(declared []handler.Check, asked []Ask) (undeclared []As
 	return undeclared
 }
 
-// unused returns the declarations that no ask was about.
+// unused returns the declarations that no check has matched.
 func (s *checksSeen) unused(declared []handler.Check) (unused []handler.Check) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

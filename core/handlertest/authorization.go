@@ -14,7 +14,7 @@ import (
 	"github.com/iggykafka/gateway/core/handler"
 )
 
-// authorization watches what a handler asks over all files of its scenarios.
+// authorization collects the checks that a handler makes in all of its scenario files.
 type authorization struct {
 	checksSeen
 	files, ran int
@@ -34,7 +34,7 @@ func countFiles(t *testing.T, dir string) (n int) {
 
 func (a *authorization) done() { a.ran++ }
 
-// request makes the request of a scenario, with the Access that it names.
+// request runs a scenario's request with the permissions that its arguments grant.
 func (a *authorization) request(t *testing.T, env Env, d *datadriven.TestData) string {
 	access := accessOf(t, d)
 	if access == nil {
@@ -54,7 +54,7 @@ func (a *authorization) request(t *testing.T, env Env, d *datadriven.TestData) s
 	return out
 }
 
-// accessOf reads the arguments allow and deny; nil without them.
+// accessOf returns the Access that the arguments allow and deny describe, or nil if there is neither.
 func accessOf(t *testing.T, d *datadriven.TestData) *Access {
 	var access Access
 	allow, hasAllow := d.Arg("allow")
@@ -83,9 +83,9 @@ func rightsOf(t *testing.T, d *datadriven.TestData, texts []string) (rights []Ri
 	return rights
 }
 
-// conform denies everything to requests of every version, and then compares what
-// was asked in all with what is declared. Where only some of the files ran, by
-// "go test -run", nobody can tell what is unused.
+// conform sends generated requests of every version from a caller without permissions. It then fails the test
+// for each declared check that the handler has never made. It does nothing if "go test -run" has skipped a
+// file, because that file might make the missing checks.
 func (a *authorization) conform(t *testing.T, open func(*testing.T) Env) {
 	if a.ran != a.files {
 		return

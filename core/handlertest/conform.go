@@ -11,8 +11,12 @@ import (
 	"github.com/iggykafka/gateway/core/handler"
 )
 
-// Conform checks what every handler owes, whatever its key: a Spec that the
-// dispatcher can take, and a shape that agrees with the codec at every version.
+// Conform tests the rules that apply to every handler, without calling Handle. Its [handler.Spec] must have
+// the API key of its requests, a valid range of versions and a policy for malformed requests.
+//
+// At every version, its request schema must agree with the codec. The schema must accept the requests that the
+// codec encodes, predict the memory for decoding them, and reject truncated bodies, illegal nulls and huge
+// lengths.
 func Conform(t *testing.T, h handler.Handler) {
 	t.Helper()
 	spec := h.Spec()
@@ -48,7 +52,7 @@ func conformSpec(t *testing.T, h handler.Handler) {
 	}
 }
 
-// conformShape compares the walk with the codec at one version.
+// conformShape compares the request schema with the codec at one version.
 func conformShape(t *testing.T, h handler.Handler, version int16) {
 	shape := h.Spec().Shape
 	check := func(body []byte) (cost int64, rest int, err error) {
@@ -68,7 +72,7 @@ func conformShape(t *testing.T, h handler.Handler, version int16) {
 		require.NoError(t, decoded.ReadFrom(body))
 		require.Equalf(t, costOf(decoded), cost, "%v: the memory that decoding takes", fill)
 
-		// Since the walk ends exactly at the end, no shorter body may pass.
+		// The schema needs every byte of the body, so it must reject each prefix.
 		for n := range body {
 			_, _, err := check(body[:n])
 			require.Errorf(t, err, "%v: passes with only %d of %d bytes", fill, n, len(body))
@@ -84,7 +88,7 @@ func conformShape(t *testing.T, h handler.Handler, version int16) {
 	conformCounts(t, h, version)
 }
 
-// conformCounts goes through the lengths and counts of the request one by one.
+// conformCounts checks that the schema rejects an illegal null or a huge value in each length field.
 func conformCounts(t *testing.T, h handler.Handler, version int16) {
 	shape := h.Spec().Shape
 	var elements []int

@@ -9,8 +9,8 @@ import (
 	"github.com/iggykafka/gateway/core/handler"
 )
 
-// count is one length or count field of an encoded request, found by encoding
-// the request with no and with one element and looking where the bytes part.
+// count is one length field of an encoded request. It is found by encoding the request with and without an
+// element in that field, and looking for the first byte that differs.
 type count struct {
 	path     string
 	body     []byte // with one element here and everywhere

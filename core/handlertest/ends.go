@@ -11,9 +11,9 @@ import (
 	"github.com/iggykafka/gateway/core/handler"
 )
 
-// Spent puts a request to a handler that gets no memory. The error of the budget
-// must come back as it is: it closes the connection, for its own reason. Spent returns
-// what the handler asked for last, in bytes.
+// Spent tests how a handler reacts when the memory budget is exhausted. It calls Handle with a budget that
+// refuses every reservation, and fails the test unless Handle returns that error, which may be wrapped. It
+// returns the size in bytes of the last reservation that the handler attempted.
 func Spent(t testing.TB, h handler.Handler, req kmsg.Request) (asked int64) {
 	t.Helper()
 	spent := errors.New("spent")
@@ -26,8 +26,8 @@ func Spent(t testing.TB, h handler.Handler, req kmsg.Request) (asked int64) {
 	return asked
 }
 
-// Gone puts a request to a handler whose client has gone away, which ends its
-// work.
+// Gone tests how a handler reacts when its client has disconnected. It calls Handle with a canceled context,
+// and fails the test unless the error matches context.Canceled.
 func Gone(t testing.TB, h handler.Handler, req kmsg.Request) {
 	t.Helper()
 	ctx, cancel := context.WithCancel(t.Context())

@@ -22,8 +22,8 @@ func (f filling) String() string { return [...]string{"empty", "one", "three", "
 
 var tagsType = reflect.TypeFor[kmsg.Tags]()
 
-// knownTags are the fields that travel in tag sections (KIP-482). The walk
-// charges for them as tags, so they keep their defaults, which are not sent.
+// knownTags are the tagged fields (KIP-482) that the codec knows. The schema counts their memory as that of
+// any tag, so they keep their defaults, which are not encoded.
 var knownTags = map[string]bool{
 	"FetchRequest.ClusterID":                         true,
 	"FetchRequest.ReplicaState":                      true,
@@ -111,8 +111,8 @@ func setDefaults(v reflect.Value) {
 	d.Default()
 }
 
-// costOf computes the memory that a decoded request holds beyond its frame by
-// the rules that package guard states, from the Go value instead of the bytes.
+// costOf returns the memory that a decoded request holds in addition to its frame. It applies the rules of
+// package guard to the Go value, while guard applies them to the encoded bytes.
 func costOf(req kmsg.Request) int64 { return costOfValue(reflect.ValueOf(req).Elem()) }
 
 func costOfValue(v reflect.Value) int64 {

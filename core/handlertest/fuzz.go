@@ -11,9 +11,9 @@ import (
 // fuzzMemory is the request_memory that Fuzz allows.
 const fuzzMemory = 64 << 20
 
-// Fuzz feeds random bodies to a handler's shape and to the codec. What the
-// shape lets pass must decode or fail without a panic, and must not take more
-// memory than the walk said.
+// Fuzz fuzzes a handler's request schema against the codec, without calling Handle. If the schema accepts a
+// body, the codec must not panic on it, and the decoded request must not take more memory than the schema has
+// predicted.
 func Fuzz(f *testing.F, h handler.Handler) {
 	spec := h.Spec()
 	for v := spec.Min; v <= spec.Max; v++ {
@@ -33,12 +33,12 @@ func Fuzz(f *testing.F, h handler.Handler) {
 		req := h.NewRequest()
 		req.SetVersion(version)
 		if req.ReadFrom(body) != nil {
-			return // met by the handler's policy
+			return // the handler's policy for malformed requests applies
 		}
 		require.LessOrEqual(t, costOf(req), res.Cost+knownTagSlack(body), "decoding took more memory than the walk said")
 	})
 }
 
-// knownTagSlack is what fields in tag sections may add to the Go value: their
-// bytes, which the frame has paid for, and a pointer and header each.
+// knownTagSlack bounds the memory that known tagged fields add to the decoded value beyond the schema's
+// prediction: their bytes, which are already charged with the frame, and a pointer and a header for each.
 func knownTagSlack(body []byte) int64 { return 64 * int64(len(body)) }

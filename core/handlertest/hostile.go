@@ -8,16 +8,19 @@ import (
 	"github.com/iggykafka/gateway/core/handler"
 )
 
-// Body is a request body that no client should send, and what is wrong with it.
+// Body is a malformed request body, without a request header. [Hostile] generates them.
 type Body struct {
+	// Fault says what is wrong and where, such as ".Topics is null" or "cut at byte 7".
 	Fault string
-	// Kind is the fault without where it is: "null", "cut", or what stands for a count, in hex.
-	Kind  string
+	// Kind is the class of the error: "null" for an illegal null, "cut" for a truncated body, or the bytes of
+	// an illegal length in hexadecimal.
+	Kind string
+	// Bytes is the encoded body.
 	Bytes []byte
 }
 
-// Hostile returns bodies of one version that must be refused: null where there
-// must be something, the largest counts, and bodies that end too soon.
+// Hostile returns malformed request bodies for one version of a handler's API, all of which the gateway must
+// reject. Each has a null in a field that is not nullable, has a huge or negative length, or is truncated.
 func Hostile(h handler.Handler, version int16) []Body {
 	var out []Body
 	for _, c := range countsOf(h, version) {
@@ -35,9 +38,9 @@ func Hostile(h handler.Handler, version int16) []Body {
 	return out
 }
 
-// Legal returns requests of one version that every field is set in by reflection:
-// with nothing, one and three elements in each array, and with all nulls that are
-// allowed. They decode, and make little sense.
+// Legal returns four well-formed requests for one version of a handler's API. In the first three, every array
+// has zero, one and three elements. In the fourth, every nullable string, byte slice and structure is null.
+// The values are placeholders, so the requests decode but name nothing that exists.
 func Legal(h handler.Handler, version int16) []kmsg.Request {
 	var out []kmsg.Request
 	for _, f := range []filling{empty, one, three, nulls} {

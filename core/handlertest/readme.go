@@ -119,7 +119,8 @@ func policyPhrase(spec handler.Spec) string {
 	return "INVALID_REQUEST"
 }
 
-// ChecksTable writes declared checks as a table in Markdown.
+// ChecksTable formats a handler's declared authorization checks as the Markdown table that [Readme] expects in
+// the section "Authorization".
 func ChecksTable(checks []handler.Check) string {
 	line := func(columns []string) string { return "| " + strings.Join(columns, " | ") + " |\n" }
 	out := line(handler.ChecksHeader) + line([]string{"---", "---", "---", "---"})

@@ -12,21 +12,23 @@ import (
 	"github.com/iggykafka/gateway/core/handler"
 )
 
-// Env is what one scenario file runs against.
+// Env is the handler that one file of [Scenarios] runs against, with its fixtures.
 type Env struct {
+	// Handler gets the file's requests.
 	Handler handler.Handler
 	// Call is passed with every request. A zero MaxFrame means 100 MiB.
 	Call handler.Call
-	// Commands are what the file may use beside "request", to prepare state or
-	// to look at it. Each returns the text that is compared.
+	// Commands are the commands that the file may use besides "request", by name, to prepare or inspect state.
+	// Each returns the text that is compared with the expected output.
 	Commands map[string]func(t *testing.T, d *datadriven.TestData) string
-	// Normalize rewrites what differs from run to run, such as random ids.
+	// Normalize, if not nil, rewrites each command's output before it is compared. Use it to mask values that
+	// differ between runs, such as random IDs.
 	Normalize func(string) string
 }
 
-// Scenarios runs each file of a directory against an Env of its own. A file is
-// a list of commands with their expected output (see datadriven; -rewrite
-// writes the outputs, and the diff is to be read):
+// Scenarios runs each golden file in dir as a subtest, against a new [Env] from open. A file is a list of
+// commands with their expected output, in the format of github.com/cockroachdb/datadriven. "go test -rewrite"
+// replaces the expected output with the actual one, so review its diff.
 //
 //	request version=5
 //	{"Groups": ["g"]}
@@ -35,25 +37,22 @@ type Env struct {
 //	- Group: "g"
 //	  State: "Dead"
 //
-// The request is JSON by the codec's field names; what is left out has the
-// protocol's default; a UUID is a string; bytes are a string, taken as they
-// are. The response is encoded and decoded at the version, so that only what
-// is on the wire is shown; a zero ThrottleMillis is left out, and the codec
-// reads an empty array back as null where it is not nullable. Instead of a
-// response there may be "no reply", "close: " and the error, or "refused: " and
-// what the shape or the codec found.
+// The command "request" takes a request in the JSON notation of [ParseRequest], and its output is the text
+// that [Answer] returns.
 //
-// A request is made without an authorizer, or with an [Access] by the arguments
+// By default, a request has the Access of Env.Call, which allows everything if it is nil. The arguments
+// "allow" and "deny" give it an [Access] instead, with permissions in the form of [ParseRight]:
 //
 //	request version=5 allow=(read:topic:a,describe:group:g)
 //	request version=5 allow=none
 //	request version=5 allow=all deny=(alter:cluster) asked
 //
-// where rights are as ParseRight reads them; "deny" alone allows all else. With
-// "asked" what the handler asked for follows the answer, a line each. A handler
-// fails that asks what it does not declare (see handler.Check), be it here or for
-// random requests that are denied everything. In the directory "testdata" it fails
-// also when nothing asks what it declares.
+// "deny" without "allow" allows everything else. "asked" prints each check that the handler has made, after
+// the response. The test fails if such a request causes a check that the handler does not declare (see
+// [handler.Check]).
+//
+// If dir is "testdata", Scenarios also sends the [Legal] requests of every version from a caller without
+// permissions. It then fails if the handler has made an undeclared check, or has never made a declared one.
 func Scenarios(t *testing.T, dir string, open func(t *testing.T) Env) {
 	t.Helper()
 	open = withFrame(open)
@@ -81,7 +80,7 @@ func Scenarios(t *testing.T, dir string, open func(t *testing.T) Env) {
 	}
 }
 
-// withFrame gives calls their largest frame.
+// withFrame wraps open so that a MaxFrame of 0 becomes 100 MiB.
 func withFrame(open func(*testing.T) Env) func(*testing.T) Env {
 	return func(t *testing.T) Env {
 		env := open(t)
@@ -103,8 +102,17 @@ func request(t *testing.T, env Env, d *datadriven.TestData) string {
 	return Answer(context.Background(), env.Handler, env.Call, req)
 }
 
-// Answer sends a request through encoding, the handler's shape, decoding, the
-// handler, and encoding of the response, and returns it as text.
+// Answer passes a request to a handler as the gateway would, and returns the outcome as text. It encodes req
+// at the version that is set on it, checks the bytes against the handler's schema, decodes them and calls
+// Handle. The text is one of these:
+//
+//   - The response after a [RoundTrip], as [FormatResponse] prints it.
+//   - "no reply", if the handler returned neither a response nor an error.
+//   - "close: " and the handler's error, for which the gateway would close the connection.
+//   - "refused: " and the reason, if the schema or the codec rejected the request.
+//   - "undecodable response: " and the codec's error.
+//
+// Answer passes call on unchanged, so set its MaxFrame.
 func Answer(ctx context.Context, h handler.Handler, call handler.Call, req kmsg.Request) string {
 	body := req.AppendTo(nil)
 	if _, err := h.Spec().Shape.Check(req.GetVersion(), body, fuzzMemory); err != nil {
@@ -129,7 +137,9 @@ func Answer(ctx context.Context, h handler.Handler, call handler.Call, req kmsg.
 	return FormatResponse(back)
 }
 
-// RoundTrip encodes a response at a version and decodes it again.
+// RoundTrip returns a response as a client would receive it. It sets the version on resp, encodes it and
+// decodes the bytes into a new response. Fields that the version lacks therefore have their defaults, and an
+// empty array that is not nullable becomes nil.
 func RoundTrip(resp kmsg.Response, version int16) (kmsg.Response, error) {
 	resp.SetVersion(version)
 	back := resp.RequestKind().ResponseKind()
@@ -137,8 +147,8 @@ func RoundTrip(resp kmsg.Response, version int16) (kmsg.Response, error) {
 	return back, back.ReadFrom(resp.AppendTo(nil))
 }
 
-// Size returns what a response takes of a frame at a version, in bytes: the correlation
-// id, the header's tags where the version has them, and the body.
+// Size sets the version on resp, and returns its encoded size in bytes. That includes the response header but
+// not the 4-byte length prefix, so it is the size that the MaxFrame of a [handler.Call] limits.
 func Size(resp kmsg.Response, version int16) int {
 	resp.SetVersion(version)
 	size := 4 + len(resp.AppendTo(nil))

@@ -13,7 +13,10 @@ import (
 
 var uuidType = reflect.TypeFor[[16]byte]()
 
-// ParseRequest fills a request from JSON; see Scenarios for the notation.
+// ParseRequest fills req from a JSON object whose keys are the names of its Go fields, such as {"Groups":
+// ["g"]}. Omitted fields get the protocol's defaults, and req keeps its version. A UUID is written as a
+// string. So is a byte slice, which gets the string's own bytes, without Base64. An unknown field or a value
+// of the wrong type is an error.
 func ParseRequest(text string, req kmsg.Request) error {
 	v := reflect.ValueOf(req).Elem()
 	setDefaults(v)
@@ -110,7 +113,8 @@ func assignString(v reflect.Value, s, path string) error {
 	return nil
 }
 
-// FormatResponse writes a response as indented text, one field a line.
+// FormatResponse formats a response as indented text that resembles YAML, with one field on each line. It
+// omits the version, unknown tagged fields and a ThrottleMillis of 0. A nil pointer or slice is shown as null.
 func FormatResponse(resp kmsg.Response) string {
 	var b strings.Builder
 	formatStruct(&b, reflect.ValueOf(resp).Elem(), "", "")

@@ -1,19 +1,25 @@
-// Package record reads Kafka record batches of magic 2 (KIP-98) in place: it
-// parses their header, checks them as a broker checks what a producer sends,
-// and walks their records, compressed or not, without keeping them.
+// Package record parses, validates, builds and rewrites Kafka record batches of magic 2 (KIP-98). It is for
+// storage backends and their decorators, which get records as encoded batches.
+//
+//   - To read records, call [Parse] and then [Batch.Read].
+//   - To validate a producer's batch as a Kafka broker does, call [Check].
+//   - To create a batch, use a [Builder].
+//   - To change or remove records, use a [Rewriter]. A [Retainer] removes them as log compaction does.
+//
+// All timestamps are in milliseconds since the Unix epoch. A record's offset delta and timestamp delta are
+// relative to the base offset and the base timestamp of its batch.
 //
 // # Errors
 //
-// Every error of this package wraps [ErrInvalid] (INVALID_RECORD) or
-// [ErrCorrupt] (CORRUPT_MESSAGE), is or holds a [*Rejected], or is the error of
-// a context.
+// A malformed batch gives an error that matches [ErrInvalid] (Kafka's INVALID_RECORD) or [ErrCorrupt]
+// (CORRUPT_MESSAGE). [Check] returns a [*Rejected] for records that break a topic's rules. A function with a
+// size limit can return [ErrTooLong]. The errors of a context or a callback are passed on.
 //
 // # Memory
 //
-// Uncompressed records are walked without allocating. Compressed ones go
-// through pooled decoders that keep no output; what such a decoder holds is
-// known before it starts ([Batch.DecoderMemory]), however much the records
-// swell. A Batch aliases the bytes it was parsed from.
+// A [Batch] points into the bytes that it was parsed from, and uncompressed records are read in place.
+// Compressed records are streamed through pooled decoders. [Batch.DecoderMemory] returns a decoder's memory in
+// advance, however large the records become when they are decompressed.
 package record
 
 import (
@@ -28,22 +34,21 @@ import (
 // the record count.
 const HeaderSize = 61
 
-// What is wrong with a batch.
+// These errors say why a batch is refused. Test for them with errors.Is.
 var (
-	// ErrInvalid: not one whole batch of magic 2, or its content contradicts
-	// its header or cannot be decoded.
+	// ErrInvalid means that the bytes are not a whole batch of magic 2, or that its records cannot be decoded
+	// or contradict its header.
 	ErrInvalid = errors.New("invalid record batch")
-	// ErrCorrupt: the CRC does not fit, or the header makes no sense.
+	// ErrCorrupt means that the CRC does not match, or that the header has an impossible length or magic.
 	ErrCorrupt = errors.New("corrupt record batch")
-	// ErrTimestamp: record timestamps outside the topic's bounds.
+	// ErrTimestamp means that a record's timestamp breaks the topic's [Rules].
 	ErrTimestamp = errors.New("invalid timestamp")
 )
 
-// Batch is one whole record batch: its bytes and the header fields parsed from
-// them. The zero value of a field never means "not parsed".
+// Batch is one record batch: its encoded bytes, and the header fields that [Parse] has read from them.
+// Assigning to a field does not change Bytes. The setters change both, and write to Bytes in place.
 type Batch struct {
-	// Bytes is the batch, from its base offset on, exactly as long as its
-	// length field says.
+	// Bytes is the whole encoded batch, including its header.
 	Bytes []byte
 
 	BaseOffset      int64
@@ -53,17 +58,16 @@ type Batch struct {
 	LastOffsetDelta int32
 	BaseTimestamp   int64 // ms since the epoch, or −1
 	MaxTimestamp    int64 // ms since the epoch, or −1
-	ProducerID      int64 // −1: not idempotent
+	ProducerID      int64 // −1 if the producer is not idempotent
 	ProducerEpoch   int16
 	BaseSequence    int32
-	Count           int32 // records
+	Count           int32 // the number of records
 }
 
-// Codec is the compression of a batch's records, as its attributes number it.
+// Codec is a compression type, with the number that it has in a batch's attributes.
 type Codec int16
 
-// The codecs of the protocol. Numbers up to 7 fit the attributes; those
-// without a name mean nothing.
+// These are Kafka's compression types. The attributes can also hold the numbers 5 to 7, which are invalid.
 const (
 	None Codec = iota
 	Gzip
@@ -80,7 +84,7 @@ const (
 	controlBit       int16 = 0x20
 )
 
-// Where the header fields lie.
+// The positions of the header fields, in bytes.
 const (
 	atLength        = batchformat.AtLength
 	atLeaderEpoch   = 12
@@ -94,39 +98,41 @@ const (
 	atProducerEpoch = 51
 	atBaseSequence  = 53
 	atCount         = 57
-	// lengthOverhead is what comes before the bytes that the length counts.
+	// lengthOverhead is the size of the base offset and the length field, which that length does not count.
 	lengthOverhead = batchformat.AfterLength
 )
 
 // Codec returns how the records are compressed.
 func (b Batch) Codec() Codec { return Codec(b.Attributes & codecMask) }
 
-// LogAppendTime reports whether all records carry MaxTimestamp, the time of
-// their append, in place of their own.
+// LogAppendTime reports whether the batch's timestamp type is LogAppendTime. Every record then has the
+// timestamp MaxTimestamp, whatever its own delta is.
 func (b Batch) LogAppendTime() bool { return b.Attributes&logAppendTimeBit != 0 }
 
 // Transactional reports whether the batch belongs to a transaction.
 func (b Batch) Transactional() bool { return b.Attributes&transactionalBit != 0 }
 
-// InTransaction reports whether bytes that may be a batch, and may be too few for
-// one, say that it belongs to a transaction.
+// InTransaction reports whether raw begins with the header of a transactional batch of magic 2. It validates
+// nothing else, so it can be called before [Parse]. It returns false if raw ends before the attributes.
 func InTransaction(raw []byte) bool {
 	return len(raw) > atAttributes+1 && raw[atMagic] == 2 && int16(raw[atAttributes+1])&transactionalBit != 0
 }
 
-// Control reports whether the batch holds transaction markers.
+// Control reports whether the batch is a control batch, which holds a transaction [Marker] instead of a
+// producer's records.
 func (b Batch) Control() bool { return b.Attributes&controlBit != 0 }
 
-// LastOffset returns the offset of the last record.
+// LastOffset returns the last offset that the batch covers. That is the offset of its last record, unless
+// compaction has removed that record.
 func (b Batch) LastOffset() int64 { return b.BaseOffset + int64(b.LastOffsetDelta) }
 
-// LastSequence returns the sequence number of the last record; 0 follows
-// 2^31−1. It means nothing without a producer id.
+// LastSequence returns the sequence number of the last record. Sequence numbers wrap from 2^31−1 to 0. The
+// result is meaningless if the batch has no producer ID.
 func (b Batch) LastSequence() int32 {
 	return int32((int64(b.BaseSequence) + int64(b.LastOffsetDelta)) & (1<<31 - 1))
 }
 
-// ValidCRC reports whether the CRC in the header is that of the bytes.
+// ValidCRC computes the checksum of Bytes, and reports whether it equals the CRC in the header.
 func (b Batch) ValidCRC() bool { return b.CRC == checksum(b.Bytes) }
 
 // The setters below write into Bytes and keep the fields in step.
@@ -143,15 +149,16 @@ func (b *Batch) SetLeaderEpoch(epoch int32) {
 	binary.BigEndian.PutUint32(b.Bytes[atLeaderEpoch:], uint32(epoch))
 }
 
-// SetCreateTime says that the records carry their own timestamps, the largest
-// of which is ms, and sets the CRC.
+// SetCreateTime sets the timestamp type to CreateTime, so that each record's own timestamp applies. It sets
+// MaxTimestamp to ms, which should be the largest of those, and updates the CRC.
 func (b *Batch) SetCreateTime(ms int64) { b.setTime(b.Attributes&^logAppendTimeBit, ms) }
 
-// SetLogAppendTime gives all records the time of their append, and sets the
-// CRC. The records themselves are not touched: readers see MaxTimestamp.
+// SetLogAppendTime sets the timestamp type to LogAppendTime and MaxTimestamp to ms, and updates the CRC. The
+// records are not rewritten, but consumers see ms as the timestamp of each.
 func (b *Batch) SetLogAppendTime(ms int64) { b.setTime(b.Attributes|logAppendTimeBit, ms) }
 
-// SetProducer makes the batch that of an idempotent producer, and sets the CRC.
+// SetProducer sets the producer ID, the producer epoch and the first record's sequence number, and updates the
+// CRC.
 func (b *Batch) SetProducer(id int64, epoch int16, baseSequence int32) {
 	b.ProducerID, b.ProducerEpoch, b.BaseSequence = id, epoch, baseSequence
 	seal(b.Bytes, *b, b.Attributes)
@@ -168,5 +175,5 @@ func (b *Batch) setTime(attributes int16, ms int64) {
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// checksum returns the CRC of a batch, which covers what lies behind it.
+// checksum computes the CRC of a batch, which covers everything after the CRC field.
 func checksum(batch []byte) uint32 { return crc32.Checksum(batch[atAttributes:], castagnoli) }

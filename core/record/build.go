@@ -6,30 +6,31 @@ import (
 	"slices"
 )
 
-// Start is what a Builder begins a batch with.
+// Start holds the header fields of a new batch, for [Builder.Begin].
 type Start struct {
 	BaseOffset    int64
 	BaseTimestamp int64 // ms since the epoch
-	// Codec compresses the records, unless that makes them larger: then the
-	// batch is not compressed.
+	// Codec compresses the records. If that does not make them smaller, the batch is left uncompressed.
 	Codec Codec
-	// LogAppendTime says that all records have the time of their append: the
-	// largest that they are given.
+	// LogAppendTime sets the timestamp type to LogAppendTime. Consumers then see the largest timestamp of the
+	// added records as that of each.
 	LogAppendTime bool
-	// Transactional makes it a transactional batch with the following fields, which are
-	// ignored otherwise.
+	// Transactional marks the batch as part of a transaction. The three fields below are ignored without it.
 	Transactional bool
 	ProducerID    int64
 	ProducerEpoch int16
 	BaseSequence  int32
 }
 
-// Builder writes batches of magic 2 and of leader epoch 0. Only transactional ones
-// have a producer. It keeps memory for compressed batches from one to the next. The
-// zero value is ready; one goroutine at a time may use it.
+// Builder encodes record batches of magic 2. For each batch, call [Builder.Begin], then [Builder.Add] for each
+// record, and then [Builder.Finish]. The batches have leader epoch 0, and only transactional ones have a
+// producer ID.
+//
+// The zero value is ready to use. A Builder reuses its buffer for compression, and is not safe for concurrent
+// use.
 type Builder struct {
 	start Start
-	out   []byte // the caller's, and what has been built
+	out   []byte // the dst of Begin, followed by the batch so far
 	at    int    // where the batch begins in out
 	plain []byte // the records of a compressed batch
 	count int32
@@ -37,7 +38,8 @@ type Builder struct {
 	max   int64 // timestamp
 }
 
-// Begin begins a batch behind dst. The bytes are the Builder's until Finish.
+// Begin starts a new batch, which will be appended to dst. The caller must not use dst until Finish has
+// returned it.
 func (b *Builder) Begin(dst []byte, s Start) {
 	b.start, b.at, b.count, b.last, b.max = s, len(dst), 0, 0, math.MinInt64
 	b.out = append(dst, make([]byte, HeaderSize)...)
@@ -47,22 +49,22 @@ func (b *Builder) Begin(dst []byte, s Start) {
 	b.plain = b.plain[:0]
 }
 
-// keptPlain is the largest buffer for a batch to be compressed that waits for
-// the next one.
+// keptPlain is the capacity of the largest buffer that is kept for the next batch.
 const keptPlain = 4 << 20
 
-// Size returns how long the batch is so far, before compression; Finish never
-// makes it longer.
+// Size returns the current size of the batch in bytes, with its header and before compression. The finished
+// batch is never larger.
 func (b *Builder) Size() int { return len(b.out) - b.at + len(b.plain) }
 
 // Count returns how many records the batch has so far.
 func (b *Builder) Count() int { return int(b.count) }
 
-// Add appends a record. Its deltas count from those of Start; offset deltas
-// ascend and may leave gaps.
+// Add copies a record into the batch. Its deltas are relative to the BaseOffset and BaseTimestamp of [Start].
+// Offset deltas must ascend, and may leave gaps.
 func (b *Builder) Add(r *Record) { b.AddWithin(r, math.MaxInt) }
 
-// AddWithin is Add, unless Size would then exceed limit. It reports whether it added the record.
+// AddWithin is like Add, but adds nothing if Size would then exceed limit. It reports whether it added the
+// record.
 func (b *Builder) AddWithin(r *Record, limit int) bool {
 	body := bodySize(r)
 	size := varintSize(int64(body)) + body
@@ -85,7 +87,8 @@ func (b *Builder) AddWithin(r *Record, limit int) bool {
 	return true
 }
 
-// RecordSize returns by how much Add makes a batch longer.
+// RecordSize returns the encoded size of a record in bytes, before compression. [Builder.Add] increases
+// [Builder.Size] by that much.
 func RecordSize(r *Record) int {
 	n := bodySize(r)
 	return varintSize(int64(n)) + n
@@ -142,9 +145,10 @@ func fieldLength(field []byte) int64 {
 	return int64(len(field))
 }
 
-// Finish ends the batch and returns what Begin got with the batch behind it.
-// lastDelta is the offset delta that the batch ends with, the last record's or
-// above it when a gap follows; −1 stands for the last record's.
+// Finish compresses the records, completes the header, and returns the dst of Begin with the batch appended.
+//
+// Pass -1 as lastDelta to end the batch at its last record. A larger offset delta than that record's makes the
+// batch also cover the offsets up to it, as a compacted batch does.
 func (b *Builder) Finish(lastDelta int32) []byte {
 	attributes := b.attributes()
 	if b.start.Codec != None {

@@ -6,36 +6,40 @@ import (
 	"math"
 )
 
-// Rules are what a topic demands of a batch.
+// Rules are the limits that [Check] applies to a batch. They come from the topic's configs. A zero limit does
+// not mean unlimited, so always set MaxRecordBytes, and either LogAppendTime or Earliest and Latest.
 type Rules struct {
-	// MaxRecordBytes bounds what a compressed record may grow to
+	// MaxRecordBytes limits the decompressed size of each record in a compressed batch
 	// (max.decompressed.message.bytes).
 	MaxRecordBytes int32
-	// Keys: records without a key are refused, as on a compacted topic.
+	// Keys requires every record to have a key, as a compacted topic does.
 	Keys bool
-	// LogAppendTime: the topic replaces the timestamps, so they are not checked.
+	// LogAppendTime means that the topic replaces the timestamps, so Earliest and Latest do not apply.
 	LogAppendTime bool
-	// Earliest and Latest bound the timestamps, in ms since the epoch; −1 is
-	// legal whatever they are.
+	// Earliest and Latest are the inclusive limits for a record's timestamp, in ms since the epoch. The
+	// timestamp -1, which means none, is always accepted.
 	Earliest, Latest int64
-	// MaxRejected is how many records a Rejected lists; 0 none.
+	// MaxRejected is the maximum number of records that a [Rejected] lists. With 0, it lists none.
 	MaxRejected int
 }
 
-// Rejected refuses a batch for some of its records.
+// Rejected is the error of [Check] for a well-formed batch in which some records break the [Rules]. The whole
+// batch is refused.
 type Rejected struct {
-	// Err is ErrTimestamp or ErrInvalid.
+	// Err is ErrTimestamp if any record has an invalid timestamp. Otherwise it is ErrInvalid, for a missing
+	// key.
 	Err error
-	// Records lists them in order, at most as many as the rules allow.
+	// Records lists the first Rules.MaxRejected offending records, in order.
 	Records []RejectedRecord
 }
 
-// RejectedRecord is one record of a Rejected.
+// RejectedRecord identifies a record that breaks the [Rules], and gives the reason in Kafka's words.
 type RejectedRecord struct {
-	Index  int32 // in the batch
+	Index  int32 // the record's position in the batch, from 0
 	Reason string
 }
 
+// Error returns the text of Err, and the reason of the first listed record.
 func (r *Rejected) Error() string {
 	if len(r.Records) == 0 {
 		return r.Err.Error()
@@ -43,21 +47,23 @@ func (r *Rejected) Error() string {
 	return fmt.Sprintf("%v: %s", r.Err, r.Records[0].Reason)
 }
 
+// Unwrap returns r.Err.
 func (r *Rejected) Unwrap() error { return r.Err }
 
-// Check holds a parsed batch against its CRC, its header against its records,
-// and the records against the rules. On success it returns the largest
-// timestamp of the records, which the header may have wrong, and which is −1 on
-// a LogAppendTime topic. It changes nothing, so a batch whose LogAppendTime bit
-// or largest timestamp is wrong is still to be set right (SetCreateTime).
+// Check validates a batch from a producer, as a Kafka broker does before it appends one. It returns the
+// largest timestamp of the records, or -1 if rules.LogAppendTime is set.
 //
-// ErrCorrupt: the CRC does not fit. ErrInvalid: a control batch, a codec
-// without a meaning, a base offset other than 0, a producer id without a
-// sequence, a count that is not that of the records, offset deltas that do not
-// count up from 0, records that do not decompress or decode, or one above the
-// limit. *Rejected: records with timestamps out of bounds (ErrTimestamp) or,
-// where there are only those, without a key (ErrInvalid). The error of ctx, which is looked at now and
-// then while compressed records are read.
+// Check does not modify the batch. A producer may send a wrong MaxTimestamp or timestamp type, so the caller
+// should correct those with [Batch.SetCreateTime] or [Batch.SetLogAppendTime].
+//
+// It returns these errors:
+//
+//   - [ErrCorrupt] if the CRC does not match.
+//   - [ErrInvalid] for a control batch, an unknown codec, a base offset other than 0, a producer ID without a
+//     sequence number, a wrong record count, offset deltas that do not count up from 0, records that cannot be
+//     decompressed or decoded, or a record above rules.MaxRecordBytes.
+//   - A [*Rejected] if records have invalid timestamps or lack a required key.
+//   - The error of ctx, if that ends while compressed records are read.
 func Check(ctx context.Context, b Batch, rules Rules) (maxTimestamp int64, err error) {
 	if !b.ValidCRC() {
 		return 0, fmt.Errorf("%w: CRC %08x in the header, %08x of the bytes", ErrCorrupt, b.CRC, checksum(b.Bytes))
@@ -83,7 +89,7 @@ func Check(ctx context.Context, b Batch, rules Rules) (maxTimestamp int64, err e
 	return c.result()
 }
 
-// check gathers what the walk over the records finds.
+// check collects the largest timestamp and the offending records of one batch.
 type check struct {
 	batch    Batch
 	rules    Rules

@@ -12,7 +12,7 @@ import (
 	"github.com/pierrec/lz4/v4"
 )
 
-// The memory in bytes of decoders, beside what the data makes them hold.
+// The fixed memory of the decoders, in bytes. The window or the blocks that the data needs come on top.
 const (
 	readBuffer = 32 << 10
 	// gzipMemory: window, Huffman tables and input buffer.
@@ -29,10 +29,9 @@ const (
 	pooledWindow = 23
 )
 
-// DecoderMemory returns the memory in bytes that walking the records takes; 0
-// when they are not compressed, or so broken that no decoder will start. The
-// number is read from the compressed data, and the decoders hold to it: more
-// than that is refused, not allocated.
+// DecoderMemory returns the memory in bytes that the decompressor needs for this batch, so that a caller can
+// reserve it before reading the records. It is computed from the headers of the compressed data, and data that
+// would need more is refused. The result is 0 if the batch is uncompressed, or if those headers are invalid.
 func (b Batch) DecoderMemory() int64 {
 	plan, err := b.plan()
 	if err != nil {
@@ -90,8 +89,8 @@ type decoder struct {
 	zstd   *zstd.Decoder
 }
 
-// The decoders that wait for work, by codec; those of zstd by window too, as a
-// decoder's window is limited when it is made.
+// These pools hold idle decoders. zstd has one for each window size, because a decoder's limit is fixed
+// when it is created.
 var (
 	gzipPool, snappyPool, lz4Pool sync.Pool
 	zstdPools                     [pooledWindow + 1]sync.Pool
@@ -166,7 +165,7 @@ func (p plan) decoder() (*decoder, error) {
 	return d, nil
 }
 
-// close lets go of the data and gives the decoder back.
+// close drops the references to the data, and returns the decoder to its pool.
 func (d *decoder) close() {
 	d.data.Reset(nil)
 	d.source = source{mem: d.mem}

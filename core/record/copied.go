@@ -6,7 +6,8 @@ import (
 	"math"
 )
 
-// ClearProducer removes the batch's producer and transactional flag, and sets the CRC.
+// ClearProducer sets the producer ID, the producer epoch and the base sequence to -1, clears the transactional
+// flag, and updates the CRC.
 func (b *Batch) ClearProducer() {
 	b.Attributes &^= transactionalBit
 	b.SetProducer(-1, -1, -1)

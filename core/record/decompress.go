@@ -6,27 +6,26 @@ import (
 	"io"
 )
 
-// ErrTooLong: data decompress to more than the caller takes.
+// ErrTooLong means that decompressed, recompressed or rewritten data exceeds the caller's size limit.
 var ErrTooLong = errors.New("decompressed size exceeds the limit")
 
-// Compressed is data under one of the codecs that are not a batch's records:
-// what a client pushes.
+// Compressed is arbitrary data that is compressed with one of Kafka's codecs, such as the metrics in a
+// PushTelemetry request. For the records of a batch, use [Batch.Read] instead.
 type Compressed struct{ plan plan }
 
-// NewCompressed looks at the beginning of compressed data. ErrInvalid for a codec
-// without a meaning, and for data so broken that no decoder will start.
+// NewCompressed checks the headers of compressed data, without decompressing or copying it. It returns
+// [ErrInvalid] if the codec is unknown or those headers are invalid.
 func NewCompressed(codec Codec, data []byte) (Compressed, error) {
 	plan, err := planOf(codec, data)
 	return Compressed{plan}, err
 }
 
-// Memory returns the memory in bytes that decompressing takes beside the result:
-// 0 for None. The decoders hold to it.
+// Memory returns the memory in bytes that [Compressed.Bytes] needs for its decompressor, in addition to the
+// result. It is 0 for the codec None.
 func (c Compressed) Memory() int64 { return c.plan.memory }
 
-// Bytes returns the data decompressed; for None they are the very bytes that
-// were given. ErrTooLong above limit bytes, ErrInvalid for broken data, the error
-// of ctx when it ends first.
+// Bytes decompresses the data. For the codec None, it returns the original slice. It returns [ErrTooLong] if
+// the result would exceed limit bytes, [ErrInvalid] if the data is corrupt, or the error of ctx.
 func (c Compressed) Bytes(ctx context.Context, limit int) ([]byte, error) {
 	if c.plan.codec == None {
 		if len(c.plan.data) > limit {

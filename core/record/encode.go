@@ -11,19 +11,18 @@ import (
 	"github.com/pierrec/lz4/v4"
 )
 
-// zstdEncodeWindow is the window of what this package compresses: consumers need
-// as much memory, and batches are not much longer.
+// zstdEncodeWindow is the window size for compressing with zstd. A consumer needs that much memory to
+// decompress, and few batches are large enough to gain from more.
 const zstdEncodeWindow = 1 << 20
 
-// The encoders that wait for work.
+// These pools hold idle encoders and their buffers.
 var gzipWriters, lz4Writers, zstdEncoders, snappyBuffers sync.Pool
 
 // outputs holds empty *bytes.Buffer values, so that a batch needs no allocation for its writer.
 var outputs sync.Pool
 
-// appendCompressed appends plain to out, compressed where that makes it shorter,
-// and as it is where it does not: ok is false then. So the result is never longer
-// than out and plain together.
+// appendCompressed compresses plain and appends it to out. If that would not make it shorter, it appends plain
+// itself and returns false.
 func (c Codec) appendCompressed(out, plain []byte) (_ []byte, ok bool) {
 	at := len(out)
 	// Most of what compresses at all fits; what does not may grow once.
@@ -34,8 +33,7 @@ func (c Codec) appendCompressed(out, plain []byte) (_ []byte, ok bool) {
 	return append(out[:at], plain...), false
 }
 
-// compress appends plain, compressed, to out; ok is false for a codec that there
-// is none of.
+// compress compresses plain and appends it to out. It returns false if the codec is unknown or fails.
 func (c Codec) compress(out, plain []byte) (_ []byte, ok bool) {
 	switch c {
 	case Gzip:
@@ -110,8 +108,7 @@ func encodeTo(out io.Writer, w resetter, write func(io.Writer) error) error {
 	return w.Close()
 }
 
-// compressSnappy writes one block, as all clients read it whether or not they
-// write the framing of snappy-java.
+// compressSnappy appends a single block without the framing of snappy-java. Every client can read that form.
 func compressSnappy(out, plain []byte) []byte {
 	mem, _ := snappyBuffers.Get().(*[]byte)
 	if mem == nil {

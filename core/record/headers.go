@@ -2,27 +2,27 @@ package record
 
 import "encoding/binary"
 
-// Headers are the headers of a record, encoded as in a batch and in order; names
-// may repeat. The zero value has none. They are read one after another, so that
-// a record of millions of headers takes no memory but its own:
+// Headers is an iterator over the headers of a record, which stay in their encoded form. Their order is kept,
+// and names may repeat. The zero value has no headers. Iterating allocates nothing, but consumes the headers,
+// so iterate over a copy:
 //
 //	for h := r.Headers; h.Next(); {
 //		use(h.Name, h.Value)
 //	}
 type Headers struct {
-	// Name and Value are those of the header that Next has come to. A nil Value
-	// is null. They alias what the headers were read from.
+	// Name and Value are the current header, which Next sets. A nil Value is null. Both point into the
+	// record's bytes.
 	Name, Value []byte
 
-	left int32  // headers
-	raw  []byte // of those that are left
+	left int32  // the number of unread headers
+	raw  []byte // their encoding
 }
 
-// Len returns the number of headers that are left.
+// Len returns the number of headers that Next has not read yet.
 func (h *Headers) Len() int { return int(h.left) }
 
-// Bytes returns how many bytes the headers that are left take in a batch, their
-// number not counted.
+// Bytes returns the encoded size in bytes of the headers that Next has not read yet, without the count that
+// precedes them in a record.
 func (h *Headers) Bytes() int { return len(h.raw) }
 
 // Next reads the next header into Name and Value, and reports whether there was
@@ -37,8 +37,8 @@ func (h *Headers) Next() bool {
 	return true
 }
 
-// Append adds a header behind those that are left; nil is a null value. It may
-// write into the memory behind them, as append does.
+// Append adds a copy of a header after the unread ones. A nil value is null. Like the built-in append, it may
+// write to spare capacity that a copy of h shares.
 func (h *Headers) Append(name, value []byte) {
 	if name == nil {
 		name = []byte{} // there are no null names
@@ -47,11 +47,12 @@ func (h *Headers) Append(name, value []byte) {
 	h.left++
 }
 
-// Reset leaves no header, and has Append use the memory again.
+// Reset removes all headers, and keeps their memory for Append to overwrite. Do not call Append after Reset on
+// headers that were read from a batch, because their memory is the batch's.
 func (h *Headers) Reset() { *h = Headers{raw: h.raw[:0]} }
 
-// cutField reads a length and as many bytes; nil for null. ok is false when they
-// are not there.
+// cutField splits a length-prefixed field off b. A null field is nil. ok is false if b is too short or the
+// length is malformed.
 func cutField(b []byte) (field, rest []byte, ok bool) {
 	n, size := varint(b)
 	switch {
@@ -81,7 +82,7 @@ func appendField(b, field []byte) []byte {
 	return append(binary.AppendVarint(b, int64(len(field))), field...)
 }
 
-// fieldSize returns how long a field becomes.
+// fieldSize returns the encoded size of a field, with its length prefix.
 func fieldSize(field []byte) int {
 	if field == nil {
 		return 1

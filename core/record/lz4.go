@@ -23,9 +23,8 @@ const (
 
 var errLZ4 = errors.New("corrupt or unsupported lz4 frame")
 
-// lz4Frame cuts the frame that data starts with, and returns the memory that
-// decoding it takes: a block before and after. What follows the frame is not
-// looked at, as in Kafka.
+// lz4Frame returns the frame at the start of data, and the memory for decoding it, which is one compressed and
+// one decompressed block. As in Kafka, any bytes after the frame are ignored.
 func lz4Frame(data []byte) ([]byte, int64, error) {
 	if len(data) < 7 || binary.LittleEndian.Uint32(data) != lz4Magic {
 		return nil, 0, errLZ4

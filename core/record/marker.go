@@ -33,7 +33,7 @@ func (m Marker) Batch(timestamp int64) Batch {
 	return b
 }
 
-// AppendBatch appends a control batch that holds the marker.
+// AppendBatch appends to dst a control batch that holds the marker, at the given offset and timestamp.
 func (m Marker) AppendBatch(dst []byte, offset, timestamp int64) []byte {
 	var key [markerKeySize]byte
 	if m.Commit {

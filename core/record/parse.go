@@ -9,18 +9,16 @@ import (
 // length below it is broken whatever the magic.
 const smallestLength = 14
 
-// ErrShort: the bytes end before the batch does. It is an ErrInvalid.
+// ErrShort means that the bytes end before the batch does. It also matches [ErrInvalid].
 var ErrShort = fmt.Errorf("%w: truncated", ErrInvalid)
 
-// Parse reads the header of the first batch in b and returns the batch and the
-// bytes after it. Lengths and the magic are checked, nothing else: the CRC is
-// not computed and no record is looked at. It allocates nothing unless it
-// fails.
+// Parse reads the header of the first batch in b, and returns that batch and the bytes after it. The batch
+// points into b. Parse checks only the length and the magic, so use [Check] to validate the CRC and the
+// records. It allocates nothing unless it fails.
 //
-// ErrShort: b does not hold a whole batch. ErrInvalid: a batch of magic 0 or 1.
-// ErrCorrupt: a magic above 2, or a length that has no room for a header. After
-// an error the batch has no fields, and its bytes are those that the length
-// field claims, as far as they are there.
+// It returns [ErrShort] if b ends before the batch does, and [ErrInvalid] for the old formats of magic 0 and
+// 1. It returns [ErrCorrupt] for an unknown magic, or a length that is too small for a header. After an error,
+// only the batch's Bytes is set, to as much of the batch as b contains.
 func Parse(b []byte) (batch Batch, rest []byte, err error) {
 	if len(b) < lengthOverhead {
 		return Batch{Bytes: b}, nil, fmt.Errorf("%w: %d bytes", ErrShort, len(b))
@@ -74,7 +72,8 @@ func Count(b []byte) (records int64) {
 	return records
 }
 
-// DataRecords returns the record count in a whole batch header, or 0 if that is of a control batch.
+// DataRecords returns the record count from a batch's header, or 0 for a control batch. header must have at
+// least [HeaderSize] bytes.
 func DataRecords(header []byte) int64 {
 	if int16(binary.BigEndian.Uint16(header[atAttributes:]))&controlBit != 0 {
 		return 0

@@ -5,16 +5,17 @@ import (
 	"fmt"
 )
 
-// Record is one record of a batch.
+// Record is one record of a batch. Its offset and its timestamp are the batch's BaseOffset and BaseTimestamp
+// plus its deltas, unless [Batch.LogAppendTime] overrides the timestamp.
 type Record struct {
 	OffsetDelta    int32
 	TimestampDelta int64  // ms
-	Key, Value     []byte // nil: null
+	Key, Value     []byte // nil means null, which differs from empty
 	Headers        Headers
 }
 
-// firstScratch is the memory that a record is first gathered in, when it does
-// not fit into a decoder's buffer; it grows as the bytes come.
+// firstScratch is the initial size of the buffer for a record that does not fit into a decoder's own. It grows
+// as the record's bytes are decompressed.
 const firstScratch = 4 * readBuffer
 
 // trustedScratch is how much of a record must have come before its declared size is
@@ -26,21 +27,19 @@ type oversized struct{ error }
 
 func (e oversized) Unwrap() []error { return []error{e.error, ErrTooLong} }
 
-// Read calls visit for each record of the batch, in order, until it returns an
-// error, which Read returns. Compressed records above limit bytes are refused with an error
-// that matches both ErrInvalid and ErrTooLong; uncompressed ones are bounded by the batch.
+// Read decodes the records of the batch, and calls visit for each in order. It stops at the first error of
+// visit, and returns it. The batch need not have passed [Check], and Read does not verify its CRC.
 //
-// The record is valid during the call alone. Of an uncompressed batch its fields
-// alias Bytes, and stay valid as long as those; of a compressed one they alias
-// memory that the next record overwrites.
+// The *Record is reused, so it is valid only during the call of visit. In an uncompressed batch, its key,
+// value and headers point into b.Bytes, and stay valid as long as that does. In a compressed batch, the next
+// record overwrites them.
 //
-// Beside DecoderMemory it takes memory for one record, which grows with what is
-// really there, and beyond 8 MiB to the record's size: at most twice the limit, and
-// none where the largest record is below 32 KiB. Nothing is allocated per record.
+// limit is the maximum decompressed size of one record in bytes, and applies only to compressed batches. A
+// larger record gives an error that matches both [ErrInvalid] and [ErrTooLong]. Records that cannot be decoded
+// give ErrInvalid. If ctx ends while compressed records are read, Read returns its error.
 //
-// ErrInvalid when the records do not decode; the batch need not have been
-// checked. The error of ctx, which is looked at while compressed records are
-// read.
+// In addition to [Batch.DecoderMemory], Read needs a buffer for the largest compressed record if that exceeds
+// 32 KiB. The buffer takes at most twice the limit. Nothing is allocated for each record.
 func (b Batch) Read(ctx context.Context, limit int32, visit func(*Record) error) error {
 	if b.Count < 0 {
 		return fmt.Errorf("%w: invalid record count %d", ErrInvalid, b.Count)
@@ -97,8 +96,8 @@ func (s *source) readRecord(r *Record, limit int32, scratch []byte) ([]byte, err
 	return scratch, r.parse(body)
 }
 
-// take reads n bytes in one piece: those at hand, where they are enough, or
-// gathered in scratch, which is returned for the next call.
+// take returns the next n bytes as one slice. If they do not fit into the source's buffer, it collects them in
+// scratch, which it returns for the next call.
 func (s *source) take(n int, scratch []byte) (piece, grown []byte, err error) {
 	for len(s.buf) < n && n <= len(s.mem) {
 		if !s.fill() {
@@ -167,7 +166,7 @@ func (r *Record) parseDeltas(body []byte) (rest []byte, ok bool) {
 	return rest[size:], true
 }
 
-// checkHeaders makes sure that Next finds every header, and nothing behind them.
+// checkHeaders checks that raw consists of exactly n headers, so that Headers.Next cannot fail.
 func checkHeaders(n int32, raw []byte) error {
 	for range n {
 		name, rest, ok := cutField(raw)

@@ -11,28 +11,30 @@ import (
 // horizon (KIP-534). The records' deltas count from it as from any other.
 const horizonBit int16 = 0x40
 
-// DeleteHorizon returns the time, in ms since the epoch, from which on log
-// compaction may remove the batch's tombstones; ok is false when none has been set
-// (KIP-534).
+// DeleteHorizon returns the time from which log compaction may remove the batch's tombstones (KIP-534), in ms
+// since the epoch. ok is false if the batch has no delete horizon.
 func (b Batch) DeleteHorizon() (ms int64, ok bool) {
 	return b.BaseTimestamp, b.Attributes&horizonBit != 0
 }
 
-// Retainer rewrites batches without some of their records, as log compaction does.
-// It keeps memory from one batch to the next; one goroutine at a time may use it.
+// Retainer copies a batch without some of its records, as log compaction does. First [Retainer.Select] decides
+// which records to keep, and then [Retainer.Append] writes the new batch. A caller can skip Append if Select
+// has kept them all.
+//
+// The zero value is ready to use. A Retainer reuses its buffers, and is not safe for concurrent use.
 type Retainer struct {
 	// Shorten makes a new batch end with its last record, instead of spanning the old offsets.
 	// Its last sequence number changes too, so it is for readers and not for the log.
 	Shorten bool
 
 	build Builder
-	kept  []bool // of the records that Select has seen
-	count int    // of those that are kept
+	kept  []bool // Select's decision for each record
+	count int    // the number of kept records
 }
 
-// Select asks keep about each record of the batch, and returns how many it keeps.
-// Records of more than limit bytes together, decompressed, are refused with an
-// error that wraps ErrInvalid and ErrTooLong; for others see [Batch.Read].
+// Select calls keep for each record of b, remembers the results for Append, and returns the number of kept
+// records. If the decompressed records exceed limit bytes in total, it returns an error that matches both
+// [ErrInvalid] and [ErrTooLong]. Its other errors are those of [Batch.Read].
 func (t *Retainer) Select(ctx context.Context, b Batch, limit int, keep func(*Record) bool) (int, error) {
 	t.kept, t.count = t.kept[:0], 0
 	total := 0
@@ -50,11 +52,13 @@ func (t *Retainer) Select(ctx context.Context, b Batch, limit int, keep func(*Re
 	return t.count, err
 }
 
-// Append writes the batch that Select has just seen behind dst, with the records
-// that were kept. As in Kafka's cleaner it spans the same offsets and has the same
-// producer, sequence, codec and kind of time; offset deltas and times stay those of
-// the records. horizon, in ms since the epoch, becomes its delete horizon; a negative
-// one leaves what it has. Without any record it is [AppendEmpty].
+// Append appends to dst a copy of b that has only the records that Select has kept. b must be the batch of the
+// latest successful Select. As with Kafka's log cleaner, the copy covers the same offsets, and has the same
+// producer, base sequence and timestamp type. It has the same codec, unless compression does not make it
+// smaller. The records keep their offsets and timestamps.
+//
+// horizon becomes the copy's [Batch.DeleteHorizon], in ms since the epoch. A negative value keeps that of b.
+// If no record was kept, the result is that of [AppendEmpty].
 func (t *Retainer) Append(ctx context.Context, dst []byte, b Batch, horizon int64) ([]byte, error) {
 	if t.count == 0 {
 		return AppendEmpty(dst, b), nil
@@ -67,7 +71,7 @@ func (t *Retainer) Append(ctx context.Context, dst []byte, b Batch, horizon int6
 	}
 	t.build.Begin(dst, start)
 	shift, i, lastDelta := b.BaseTimestamp-start.BaseTimestamp, 0, b.LastOffsetDelta
-	// What Select took is not too long.
+	// Select has already applied the size limit.
 	err := b.Read(ctx, math.MaxInt32, func(r *Record) error {
 		if t.kept[i] {
 			r.TimestampDelta += shift
@@ -95,9 +99,9 @@ func sealRebuilt(h []byte, from Batch, attributes int16) {
 	seal(h, from, attributes&^codecMask|int16(binary.BigEndian.Uint16(h[atAttributes:]))&codecMask)
 }
 
-// AppendEmpty writes a batch without records behind dst. Offsets, producer, sequence
-// and largest timestamp are those of b: so a reader goes on behind it, and what its
-// producer sent last stays known. It has no delete horizon.
+// AppendEmpty appends to dst a batch without records that takes the place of b. It has b's offsets, so that a
+// consumer continues after them, and b's producer and sequence numbers, so that the producer's state is not
+// lost. It also keeps MaxTimestamp, but has no codec and no delete horizon.
 func AppendEmpty(dst []byte, b Batch) []byte {
 	at := len(dst)
 	dst = append(dst, make([]byte, HeaderSize)...)
@@ -112,8 +116,8 @@ func AppendEmpty(dst []byte, b Batch) []byte {
 	return dst
 }
 
-// seal gives a batch the attributes, the leader epoch and the producer of another,
-// and its CRC.
+// seal writes the attributes, and the leader epoch and producer fields of from, into the encoded batch h. It
+// then updates the CRC.
 func seal(h []byte, from Batch, attributes int16) {
 	binary.BigEndian.PutUint32(h[atLeaderEpoch:], uint32(from.LeaderEpoch))
 	binary.BigEndian.PutUint16(h[atAttributes:], uint16(attributes))

@@ -10,7 +10,8 @@ import (
 	"github.com/iggykafka/gateway/internal/storage/batchformat"
 )
 
-// Edit says what happens to one record of a batch that is rewritten.
+// Edit is the result of the callback of [Rewriter.Rewrite]: it says whether a record is unchanged, was
+// changed, or is to be removed.
 type Edit int
 
 // The results of a [Rewriter]'s edit function.
@@ -20,17 +21,19 @@ const (
 	Removed
 )
 
-// Rewriter changes or removes the records of batches. It keeps memory from one batch to
-// the next; one goroutine at a time may use it.
+// Rewriter changes or removes records in a batch, as a record filter does. Set Limit and Reserve before the
+// first call of [Rewriter.Rewrite]. A Rewriter reuses its buffers, and is not safe for concurrent use.
 type Rewriter struct {
-	// Limit bounds the decompressed records of a batch, and how much a batch may grow.
+	// Limit is the maximum size in bytes of a compressed batch's records after decompression. It is also the
+	// maximum number of bytes by which the edits may enlarge any batch.
 	Limit int
-	// Reserve is told the total memory that the current batch needs, before that memory
-	// is allocated. The total only grows during a batch. Its error ends the rewrite.
+	// Reserve is called before memory is allocated, with the total number of bytes that the current batch then
+	// needs. If it returns an error, Rewrite returns that. It must not be nil. Without SharedBudget, the total
+	// only grows during a batch.
 	Reserve func(total int64) error
-	// SharedBudget suits that total to a budget for which many Rewriters wait. It then includes
-	// the buffers that are kept from earlier batches, covers the expected size of a new batch in
-	// one step, and falls when a decoder or an encoder has ended.
+	// SharedBudget adapts those totals to a memory budget that many Rewriters wait for. A total then includes
+	// the buffers that are kept from earlier batches, and covers the expected size of the new batch in one
+	// step. It falls again when decompression or compression has ended.
 	SharedBudget bool
 	// Shorten makes a new batch end with its last record, instead of spanning the old offsets. A
 	// batch without records still spans them.
@@ -118,7 +121,8 @@ func (w *Rewriter) reserve(buffers, codec int64) error {
 // releaseCodec reports that only the buffers are still in use.
 func (w *Rewriter) releaseCodec() error { return w.reserve(0, 0) }
 
-// Trim drops buffers that are too large to keep for the next batch.
+// Trim frees the Rewriter's buffers if one of them has grown beyond 4 MiB. Call it before keeping an idle
+// Rewriter.
 func (w *Rewriter) Trim() {
 	if max(cap(w.plain), cap(w.out), cap(w.build.out), cap(w.build.plain)) > keptPlain {
 		w.plain, w.out, w.build = nil, nil, Builder{}

@@ -16,10 +16,9 @@ import (
 const (
 	xerialMagic  = "\x82SNAPPY\x00"
 	xerialHeader = 16
-	// snappySwell: no block decodes to more than this many times its length. A
-	// copy of 64 bytes takes at least 3.
+	// snappySwell bounds the compression ratio of a block, in which a copy of 64 bytes takes at least 3.
 	snappySwell = 22
-	// keptBlock is the largest buffer that waits for the next batch.
+	// keptBlock is the capacity of the largest buffer that is kept for the next batch.
 	keptBlock = 1 << 20
 )
 

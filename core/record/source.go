@@ -7,8 +7,8 @@ import (
 	"io"
 )
 
-// source is what records are read from: bytes at hand, and where there is a
-// reader, more of them once those are used up. It keeps nothing that was read.
+// source supplies the bytes of a batch's records. For an uncompressed batch, they are all in buf. For a
+// compressed one, buf is refilled from a decompressor.
 type source struct {
 	buf  []byte // not read yet
 	past int64  // bytes handed out by earlier fills and skips
@@ -22,8 +22,8 @@ type source struct {
 // pos is the number of bytes read so far, counted from any fixed point.
 func (s *source) pos() int64 { return s.past - int64(len(s.buf)) }
 
-// fill reads more bytes behind those at hand. It reports false at the end and
-// after an error, which is then in s.end.
+// fill appends more decompressed bytes to buf. It returns false at the end of the data or after an error,
+// which is then in s.end.
 func (s *source) fill() bool {
 	if s.in == nil || s.end != nil {
 		return false
@@ -46,8 +46,8 @@ func (s *source) fill() bool {
 	return n > 0
 }
 
-// done reports whether nothing follows. It reads on to find out, so that the
-// checksum behind compressed data is looked at too.
+// done returns an error unless the data has ended. It reads to the end, so that a decompressor verifies its
+// trailing checksum.
 func (s *source) done() error {
 	if len(s.buf) > 0 || s.fill() {
 		return fmt.Errorf("%w: bytes after the last record", ErrInvalid)
@@ -58,7 +58,7 @@ func (s *source) done() error {
 	return nil
 }
 
-// broken is the error of a read that found the end.
+// broken returns the error for data that has ended inside a record.
 func (s *source) broken() error {
 	switch {
 	case s.ctx != nil && s.ctx.Err() != nil:

@@ -81,8 +81,8 @@ func (s *source) skipBytes(end int64) (null bool, err error) {
 	return false, s.skip(int64(n))
 }
 
-// walk calls visit for each record with its index, until visit has seen enough.
-// A walk over all records also makes sure that nothing follows them.
+// walk calls visit with the index and the fields of each record, until visit returns false or an error. If it
+// reaches the last record, it also checks that no bytes follow.
 func (b Batch) walk(ctx context.Context, limit int32, visit func(index int32, f fields) (more bool, err error)) error {
 	plan, err := b.plan()
 	if err != nil {

@@ -1,7 +1,19 @@
-// Package sasl authenticates clients with SASL. It implements a connection's
-// state machine for the first authentication and for re-authentication.
-// Credentials are verified by a pluggable [Mechanism]; the built-in ones are in
-// the packages under security/.
+// Package sasl authenticates clients with SASL, and lets a plugin add a SASL mechanism.
+//
+// # What a plugin needs
+//
+// Implement [Mechanism], which starts an [Exchange] for each attempt, and return it in an [Out] from the
+// plugin's constructor. The key sasl.mechanisms can then select it by name. Test it with
+// securitytest.Mechanisms. A mechanism can also implement [UserNamer], so that the failure limit tells users
+// apart. To check the passwords of PLAIN against another source, you need no new mechanism; see
+// [github.com/iggykafka/gateway/security/plain].
+//
+// Do not reject a client whose credentials you cannot check, because Kafka clients do not retry after an
+// authentication failure. Return an [Unavailable] with the user instead, or any error that matches
+// [ErrUnavailable].
+//
+// The rest of this package is a connection's state machine for the first authentication and for
+// re-authentication. It applies the following limits to every mechanism.
 //
 // # Before authentication
 //
@@ -26,12 +38,4 @@
 // A correct client waits only if one of its own limits is used up. Exchanges in progress and re-authentications
 // go first, and in the last one so do addresses that use at most 32 slots. Once the oldest attempt has waited 8
 // s, the newest is served first, so that some get through.
-//
-// # Custom mechanisms
-//
-// A mechanism can also implement [UserNamer], so that the failure limit tells users apart.
-//
-// Do not reject a client whose credentials you cannot check, because Kafka clients do not retry after an
-// authentication failure. Return an [Unavailable] with the user instead, or any error that matches
-// [ErrUnavailable].
 package sasl

@@ -37,7 +37,7 @@ func (q *Queue) Take(ctx context.Context, rank Rank) error { return q.line.Take(
 //
 // Set suspect if the queue may be flooded, as that of a throttled address may be (see [ThrottledAddresses]).
 // The slot then goes to the newest waiter of that rank instead, if the oldest has waited for more
-// than longWait and the rank is not Often. In a flooded queue, strict order of arrival would give
+// than 8 seconds and the rank is not Often. In a flooded queue, strict order of arrival would give
 // every slot to a client that is about to time out, so legitimate clients would never get through.
 func (q *Queue) Give(suspect bool) {
 	q.line.Give(func(waiting []Waiting[Rank]) int {

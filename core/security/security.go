@@ -1,13 +1,26 @@
-// Package security defines the interfaces between the gateway and the components that authenticate
-// and authorize its clients: principals, authorizers, ACLs, SCRAM credentials, quotas and the audit
-// log. The packages under the repository's top-level security/ directory implement them, and
-// security/securitytest has conformance tests for implementations.
+// Package security defines the interfaces between the gateway and the components that authenticate, authorize
+// and throttle its clients.
 //
-// The package also has the limiters that keep unauthenticated clients from using up the CPU: see
-// [CPULimiter], [ThrottledAddresses] and [Queue].
+// # What a plugin needs
 //
-// Operations, resource types, permissions and patterns use the types of franz-go's kmsg package,
-// such as kmsg.ACLOperation, whose values are those of the Kafka protocol.
+//   - A handler or a filter finds its caller's [Principal] in handler.Call, and checks a permission with that
+//     type's Allowed method. It does not call an authorizer itself.
+//   - To decide who may do what, implement [Authorizer], and register it with
+//     [github.com/iggykafka/gateway/security/authorizer].
+//   - To throttle clients, implement [Quotas], and register it with
+//     [github.com/iggykafka/gateway/security/quotas].
+//   - To add a way to authenticate, see [github.com/iggykafka/gateway/core/sasl].
+//   - To refuse a change with a Kafka error code and a message, return a [*Refusal].
+//
+// [github.com/iggykafka/gateway/security/securitytest] has conformance tests for such implementations, and the
+// packages beside it have the built-in ones. Operations, resource types, permissions and patterns use the
+// types of franz-go's kmsg package, such as kmsg.ACLOperation, whose values are those of the Kafka protocol.
+//
+// # The rest of the package
+//
+// [ACLs], [ScramCredentials] and [QuotaList] are what the admin APIs read and change, and [Audit] is the audit
+// log. [CPULimiter], [ThrottledAddresses] and [Queue] keep unauthenticated clients from using up the CPU. The
+// server applies those three, so a plugin does not need them.
 package security
 
 import (

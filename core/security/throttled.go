@@ -195,7 +195,7 @@ func (o *Opening) Good() { o.ends(func(of *openings) { of.good++ }) }
 func (o *Opening) Lost() { o.ends(func(of *openings) { of.lost++ }) }
 
 // Left records that the client disconnected or timed out. This counts as a failure, unless the
-// client had been waiting for the server for longer than keptWaiting.
+// client had been waiting for the server for longer than 2 seconds.
 func (o *Opening) Left() {
 	o.ends(func(of *openings) {
 		if o.waits || time.Since(o.working) <= keptWaiting {

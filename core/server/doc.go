@@ -2,7 +2,14 @@
 // frames, passes each to the dispatcher and writes the response. It owns all
 // goroutines of the request path.
 //
-// This package is for programs that configure listeners in Go, or need the addresses that a gateway has bound.
+// # What a plugin needs
+//
+// Most plugins need nothing here, because a handler never sees a connection. This package is for programs that
+// configure listeners in Go, with [Config] and [ListenerConfig], or need the addresses that a gateway has
+// bound. For those, ask fx for the [*Server], and call [Server.Addr] or [Server.Bound] after it has started.
+//
+// The following sections describe the server's own behavior and limits. Only "Overlapping requests" affects how
+// a plugin is called, and only if the plugin opts in.
 //
 // # Connections
 //
@@ -27,8 +34,8 @@
 // once does not yield.
 //
 //   - Up to five Produce requests (handler.MaxOverlap) are in progress, because an idempotent producer sends no
-//     more. With storage.sync and no plugin around Produce, that limit rises to 256 for small requests;
-//     requests.MaxSharedSyncOverlap has the reason.
+//     more. With storage.sync and no plugin around Produce, that limit rises to as many requests as fit
+//     into 1 MiB, and at most 256. They share one sync, and librdkafka sends a request for each partition.
 //   - Any other API waits until their responses are sent. It sees their effects, and a SASL re-authentication
 //     overlaps nothing.
 //   - A request that begins before its turn uses the eighth of memory_budget that is reserved for reading

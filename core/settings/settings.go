@@ -1,8 +1,8 @@
-// Package settings holds the settings that handlers are given. Each struct is a
-// section of the configuration file; the tag is the key's name in it. Their
-// values have been checked before anyone sees them.
+// Package settings holds the parts of the gateway's configuration that handlers need, and the gateway's own
+// identity as a broker, [Node]. A koanf tag is the name of a field's key in its section of the configuration
+// file. The gateway validates all values before a handler gets them.
 //
-// This package is for authors of handlers, whose constructors get these sections from fx.
+// This package is for authors of handlers, whose constructors get these types from fx.
 package settings
 
 import (
@@ -47,49 +47,52 @@ type Offsets struct {
 	MetadataMax int `koanf:"metadata_max,zero"`
 }
 
-// Describe bounds DescribeTopicPartitions.
+// Describe holds the limit for DescribeTopicPartitions.
 type Describe struct {
-	// PartitionsMax is the upper bound of ResponsePartitionLimit (default 2000;
-	// key describe_partitions_max).
+	// PartitionsMax is the maximum number of partitions in one response, even if the request's
+	// ResponsePartitionLimit is higher (default 2000; key describe_partitions_max).
 	PartitionsMax int32
 }
 
-// Broker lists the configs that DescribeConfigs shows for this node, by Kafka's
-// names, and which of them the user's configuration set. An empty value is shown as null.
+// Broker holds the broker configs that DescribeConfigs returns for this gateway. The keys of its maps are
+// Kafka's config names.
 type Broker struct {
+	// Values holds each config's current value. An empty value is returned as null.
 	Values map[string]string
-	Set    map[string]bool
+	// Set marks the configs that the user has configured.
+	Set map[string]bool
 	// Defaults holds the values that the configs in Set would have otherwise.
 	Defaults map[string]string
 }
 
-// Node is this gateway as clients see it: a broker of its cluster.
+// Node is the gateway's identity as a Kafka broker: its ID, its rack and its listeners. The server fills in
+// the addresses when it starts, so a handler must read them for each request, and not in its constructor.
 type Node struct {
 	// ID is the node id (default 1; key node_id).
 	ID int32
-	// Rack is the rack, or "" (key rack).
+	// Rack is the broker's rack, or "" if it has none (key rack).
 	Rack      string
 	addr      atomic.Pointer[address]
 	listeners atomic.Pointer[[]Listener]
 	bound     atomic.Pointer[map[string]string]
 }
 
-// Listener is a way into this gateway.
+// Listener describes one of the gateway's Kafka listeners.
 type Listener struct {
-	// Name and Protocol are those of the configuration.
+	// Name is the listener's configured name, and Protocol its security protocol, such as SASL_SSL.
 	Name, Protocol string
-	// Host and Port are what its clients are told to connect to.
+	// Host and Port are the address that is advertised to the listener's clients.
 	Host string
 	Port int32
-	// Mechanisms are the ways of SASL to log in that it offers; none where nobody
-	// logs in by SASL.
+	// Mechanisms lists the SASL mechanisms that the listener offers. It is empty if the listener does not use
+	// SASL.
 	Mechanisms []string
 }
 
-// Listen sets the listeners that are open. The server calls it before it accepts.
+// Listen records the open listeners, and opens none itself. The server calls it before it accepts connections.
 func (n *Node) Listen(listeners []Listener) { n.listeners.Store(&listeners) }
 
-// Listeners returns them; none before Listen.
+// Listeners returns the gateway's open listeners, or nil before the server has called Listen.
 func (n *Node) Listeners() []Listener {
 	if l := n.listeners.Load(); l != nil {
 		return *l
@@ -121,11 +124,12 @@ type address struct {
 	port int32
 }
 
-// Advertise sets the address that clients of the first listener are told to connect
-// to. The server calls it once it listens, before it accepts.
+// Advertise records the advertised address of the first listener. The server calls it before it accepts
+// connections.
 func (n *Node) Advertise(host string, port int32) { n.addr.Store(&address{host, port}) }
 
-// Address returns the advertised host and port, "" and −1 before Advertise.
+// Address returns the advertised host and port of the first listener. Before the server has called Advertise,
+// it returns "" and -1.
 func (n *Node) Address() (host string, port int32) {
 	if a := n.addr.Load(); a != nil {
 		return a.host, a.port

@@ -16,19 +16,19 @@ import (
 const (
 	// prefix begins the name of every series of a client.
 	prefix = "kafka_client_"
-	// kafkaPrefix begins the names that KIP-714 gives; it says nothing here.
+	// kafkaPrefix begins the standard metric names of KIP-714. It is removed from the exported names.
 	kafkaPrefix = "org.apache.kafka."
 	help        = "Pushed by Kafka clients (KIP-714)."
 
-	// The bounds of a series: bytes of its name, number of labels, bytes of their
-	// names and values.
+	// These limit a series: the length of its name, the number of its labels, and the lengths of their names
+	// and values. Lengths are in bytes.
 	maxName       = 200
 	maxLabels     = 8
 	maxLabelName  = 64
 	maxLabelValue = 256
 )
 
-// clientLabels tell whose series it is.
+// clientLabels are the labels that identify the client of a series.
 var clientLabels = []string{"client_id", "client_instance_id"}
 
 // clientLabelValues returns the values of clientLabels. The instance id is written
@@ -44,21 +44,22 @@ type series struct {
 	labels []string
 	values []string
 	value  float64
-	// delta: the value is the sum of those that were pushed.
+	// delta means that the client pushes increments, so value is the sum of all pushes.
 	delta  bool
-	metric prometheus.Metric // as it is shown
+	metric prometheus.Metric // what Collect exports
 }
 
-// family is a name and what it is for all clients: Prometheus refuses a name that
-// is a counter here and a gauge there.
+// family holds the type of a metric name, and the number of its series across all clients. Prometheus refuses
+// a name that is a counter for one client and a gauge for another.
 type family struct {
 	counts bool
 	series int
 }
 
-// Record takes what a push that was admitted has: the data decompressed. It
-// replaces what the client pushed before. ErrInvalid when the data are no metrics;
-// nothing changes then.
+// Record stores the metrics of a push that [Store.Admit] has accepted. data is the decompressed OTLP message.
+// The metrics replace those that the client has pushed before, except that delta metrics are added up. Metrics
+// that the client's subscription does not name are ignored. If data cannot be decoded, Record returns
+// [ErrInvalid] and changes nothing.
 func (s *Store) Record(id uuid.UUID, data []byte) error {
 	prefixes := s.prefixesOf(id)
 	if len(prefixes) == 0 || len(data) == 0 {
@@ -79,11 +80,10 @@ func (s *Store) Record(id uuid.UUID, data []byte) error {
 	return nil
 }
 
-// drops counts series that are left out, by the reason.
+// drops counts the dropped series of a push, by reason.
 type drops struct{ unreadable, limit, kind int }
 
-// read returns the series of a push by their identities, at most as many as a
-// client may have.
+// read decodes a push, and returns at most Config.MaxClientSeries series, by their keys.
 func (s *Store) read(data []byte, prefixes []string) (map[string]series, drops, error) {
 	found, dropped := map[string]series{}, drops{}
 	err := readMetrics(data, func(p *point) {
@@ -122,9 +122,8 @@ func wanted(prefixes []string, name string) bool {
 	return slices.ContainsFunc(prefixes, func(prefix string) bool { return strings.HasPrefix(name, prefix) })
 }
 
-// replace puts new series in place of those of a client, and counts those that
-// it leaves out. Deltas are added to what was there; one that is not pushed has
-// not changed.
+// replace replaces a client's series with found, and counts those that it has to drop. A delta is added to the
+// previous value. A delta series that is missing from the push keeps its value.
 func (s *Store) replace(c *client, found map[string]series, dropped *drops) {
 	old := c.series
 	c.series = make(map[string]series, len(found))
@@ -139,7 +138,7 @@ func (s *Store) replace(c *client, found map[string]series, dropped *drops) {
 		}
 		s.release(one)
 	}
-	for _, key := range slices.Sorted(maps.Keys(found)) { // the same ones find room every time
+	for _, key := range slices.Sorted(maps.Keys(found)) { // sorted, so that the limit drops the same series in every push
 		one := found[key]
 		f := s.families[one.name]
 		switch {
@@ -160,7 +159,7 @@ func (s *Store) replace(c *client, found map[string]series, dropped *drops) {
 	}
 }
 
-// release takes a series out of the counts.
+// release subtracts a series from the counts of its family and of the store.
 func (s *Store) release(one series) {
 	f := s.families[one.name]
 	if f.series--; f.series > 0 {
@@ -171,12 +170,12 @@ func (s *Store) release(one series) {
 	s.series--
 }
 
-// key tells series of one client apart.
+// key identifies a series among those of one client.
 func (s *series) key() string {
 	return s.name + "\xff" + strings.Join(s.labels, "\xff") + "\xff" + strings.Join(s.values, "\xff")
 }
 
-// shown returns the metric that is scraped; nil if there cannot be one.
+// shown returns the series as a Prometheus metric, or nil if Prometheus rejects it.
 func (s *series) shown(client []string) prometheus.Metric {
 	kind := prometheus.GaugeValue
 	if s.counts {
@@ -190,7 +189,7 @@ func (s *series) shown(client []string) prometheus.Metric {
 	return m
 }
 
-// metricNameOf writes a name as Prometheus has it.
+// metricNameOf converts an OTLP metric name into a Prometheus name that ends with suffix.
 func metricNameOf(name, suffix string) string {
 	name = prefix + sanitized(strings.TrimPrefix(name, kafkaPrefix))
 	if strings.HasSuffix(name, suffix) {
@@ -216,7 +215,7 @@ func labelsOf(attributes [][]byte) (labels, values []string, ok bool) {
 			name = "label_" + name
 		}
 		if slices.Contains(clientLabels, name) {
-			continue // known better
+			continue // the gateway sets these labels itself
 		}
 		byName[name] = labelValue(value, maxLabelValue)
 	}
@@ -233,7 +232,7 @@ func labelValue(value string, most int) string {
 	return strings.ToValidUTF8(value[:min(len(value), most)], "\uFFFD")
 }
 
-// sanitized replaces what neither a name nor a label of Prometheus may have.
+// sanitized replaces each character that is invalid in a Prometheus name with an underscore.
 func sanitized(name string) string {
 	return strings.Map(func(r rune) rune {
 		switch {

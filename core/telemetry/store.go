@@ -13,50 +13,56 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 )
 
-// The refusals of a Store.
+// These errors say why a [Store] refuses a client's request.
 var (
-	// ErrID: the client instance id is none that was given out.
+	// ErrID means that a push has the zero client instance ID, or the one that Kafka reserves.
 	ErrID = errors.New("invalid client instance id")
-	// ErrTerminating: the client has said before that it ends.
+	// ErrTerminating means that the client has already sent its final push.
 	ErrTerminating = errors.New("the client is terminating")
-	// ErrEarly: the client asks or pushes before its interval has passed.
+	// ErrEarly means that the client has sent a request before its push interval has passed.
 	ErrEarly = errors.New("telemetry request sent before the push interval elapsed")
-	// ErrSubscription: the push is not for the present subscription.
+	// ErrSubscription means that a push does not have the ID of the client's current subscription.
 	ErrSubscription = errors.New("unknown subscription")
-	// ErrCompression: no codec has the number.
+	// ErrCompression means that a push has an unknown compression type.
 	ErrCompression = errors.New("unsupported compression")
-	// ErrTooLarge: the push is above Config.MaxBytes.
+	// ErrTooLarge means that a push exceeds Config.MaxBytes.
 	ErrTooLarge = errors.New("push too large")
-	// ErrInvalid: the push is no OTLP metrics.
+	// ErrInvalid means that the data of a push cannot be decoded as OTLP metrics.
 	ErrInvalid = errors.New("invalid metrics")
 )
 
 const (
-	// remembered is for how many push intervals a silent client is remembered.
+	// remembered is the number of push intervals after which a silent client is forgotten.
 	remembered = 3
-	// linger is how long the last values of a client that has ended are shown, so
-	// that they are scraped.
+	// linger is how long a client's metrics are kept after its final push, so that Prometheus can scrape them.
 	linger = time.Minute
-	// maxClientID is the length of the client_id label, in bytes.
+	// maxClientID is the maximum length of the client_id label, in bytes.
 	maxClientID = 256
 	// zstd is the codec with the largest number.
 	zstd = 4
 )
 
-// reserved is the one id besides zero that Kafka keeps for itself.
+// reserved is the only UUID besides zero that Kafka never assigns.
 var reserved = uuid.UUID{15: 1}
 
-// Subscription is what a client is asked for.
+// Subscription tells a client which metrics to push, and how often.
 type Subscription struct {
-	Client  uuid.UUID
-	ID      int32
-	Metrics []string // beginnings of names; none: nothing, "": everything
+	// Client is the client instance ID.
+	Client uuid.UUID
+	// ID identifies the subscription. The client must send it with each push.
+	ID int32
+	// Metrics lists the prefixes of the wanted metric names. An empty list selects no metrics, and the
+	// prefix "" selects all.
+	Metrics []string
 	// Interval is the time between two pushes.
 	Interval time.Duration
 }
 
-// Store remembers clients and their last metrics. It is safe for concurrent use,
-// and a prometheus.Collector.
+// Store tracks the subscription of each client instance, and keeps its latest metrics. It exports them as a
+// prometheus.Collector. It is safe for concurrent use.
+//
+// The GetTelemetrySubscriptions handler calls [Store.SubscribePeer]. The PushTelemetry handler calls
+// [Store.Admit], decompresses the data, and then calls [Store.Record].
 type Store struct {
 	cfg     Config
 	hash    uint32 // of the configuration's subscription
@@ -71,11 +77,11 @@ type Store struct {
 	series   int
 }
 
-// client is what is remembered of one client instance.
+// client is the state of one client instance.
 type client struct {
 	terms         terms
-	asked, pushed time.Time // the last time that each was allowed
-	mayPush       bool      // it has asked since it pushed
+	asked, pushed time.Time // the times of its last accepted subscription request and push
+	mayPush       bool      // it has fetched its subscription since its last push
 	resubscribe   bool      // it was told to ask for its subscription again
 	terminating   bool
 	heard         time.Time
@@ -84,7 +90,7 @@ type client struct {
 	series        map[string]series
 }
 
-// New returns a store. now is the clock, time.Now.
+// New returns a store without clients. now is its clock, which is time.Now except in tests.
 func New(cfg Config, now func() time.Time) *Store {
 	s := &Store{
 		cfg: cfg, now: now, dropped: newDropped(),
@@ -98,10 +104,10 @@ func New(cfg Config, now func() time.Time) *Store {
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// Config returns what the store was made with.
+// Config returns the configuration that was passed to [New].
 func (s *Store) Config() Config { return s.cfg }
 
-// Wanted reports whether clients are asked for any metrics.
+// Wanted reports whether the configuration or a rule subscribes to any metrics.
 func (s *Store) Wanted() bool { return s.wanted.Load() }
 
 // subscription is the id of a client's subscription if no rule matches it. It depends on
@@ -112,14 +118,15 @@ func (s *Store) subscription(id uuid.UUID) int32 {
 	return int32(crc32.Update(crc32.Checksum(id[:], castagnoli), castagnoli, hash[:]))
 }
 
-// Subscribe tells a client what to push. A zero id gets a new one. ErrEarly when
-// the client asked or pushed less than an interval ago, unless it was told to ask
-// again.
+// Subscribe returns the subscription of the client instance id. If id is zero, it assigns a new one, which is
+// in the result. It returns [ErrEarly] if the client has subscribed or pushed within its push interval, unless
+// a push has since failed with [ErrSubscription] or [ErrCompression].
 func (s *Store) Subscribe(id uuid.UUID, clientID string) (Subscription, error) {
 	return s.SubscribePeer(id, clientID, Peer{})
 }
 
-// SubscribePeer is Subscribe for a client of which more is known that rules can match.
+// SubscribePeer is like [Store.Subscribe], but also takes the details of the client's connection, which a
+// [Rule] can match.
 func (s *Store) SubscribePeer(id uuid.UUID, clientID string, peer Peer) (Subscription, error) {
 	for id == uuid.Nil || id == reserved {
 		id = uuid.New()
@@ -141,7 +148,8 @@ func (s *Store) SubscribePeer(id uuid.UUID, clientID string, peer Peer) (Subscri
 	return Subscription{Client: id, ID: c.terms.id, Metrics: c.terms.prefixes, Interval: c.terms.interval}, nil
 }
 
-// Push is what is known of a push before it is read.
+// Push holds the fields of a PushTelemetry request that [Store.Admit] needs, which are all but the metrics
+// themselves.
 type Push struct {
 	Client       uuid.UUID
 	ClientID     string
@@ -149,12 +157,15 @@ type Push struct {
 	Subscription int32
 	Terminating  bool
 	Compression  int8
-	Size         int // bytes, compressed as they are
+	Size         int // the size of the metrics in bytes, before decompression
 }
 
-// Admit decides about a push before it is read, in this order: ErrID,
-// ErrTerminating, ErrEarly, ErrSubscription, ErrCompression, ErrTooLarge. One push
-// may follow a subscription at once, and the last push of a client any other.
+// Admit decides whether to accept a push, before its data is decompressed. It returns nil, or the first of
+// these errors that applies: [ErrID], [ErrTerminating], [ErrEarly], [ErrSubscription], [ErrCompression] and
+// [ErrTooLarge].
+//
+// A client may push once in each interval. The first push after Subscribe and the final push, which has
+// Terminating set, need not wait for the interval.
 func (s *Store) Admit(p Push) error {
 	if p.Client == uuid.Nil || p.Client == reserved {
 		return ErrID
@@ -189,12 +200,13 @@ func (s *Store) Admit(p Push) error {
 	return nil
 }
 
-// touch notes that a client was heard of.
+// touch records a request from a client, which postpones its expiry.
 func (s *Store) touch(c *client, now time.Time) {
 	c.heard, c.expires = now, now.Add(remembered*max(c.terms.interval, s.cfg.PushInterval))
 }
 
-// client returns what is remembered of a client, which may be new.
+// client returns the state of a client, and creates it if necessary. At Config.MaxClients, a new client evicts
+// the one that has been silent for longest.
 func (s *Store) client(id uuid.UUID, clientID string, now time.Time) *client {
 	if c, ok := s.clients[id]; ok && now.Before(c.expires) {
 		return c
@@ -212,7 +224,7 @@ func (s *Store) client(id uuid.UUID, clientID string, now time.Time) *client {
 	return c
 }
 
-// expire forgets the clients whose time has come.
+// expire forgets the clients that have expired.
 func (s *Store) expire(now time.Time) {
 	for id, c := range s.clients {
 		if !now.Before(c.expires) {
@@ -221,7 +233,7 @@ func (s *Store) expire(now time.Time) {
 	}
 }
 
-// oldest returns the client that was not heard of for longest.
+// oldest returns the client that has been silent for longest.
 func (s *Store) oldest() (oldest uuid.UUID) {
 	var heard time.Time
 	for id, c := range s.clients {

@@ -1,14 +1,13 @@
-// Package topicadmin holds what the handlers that manage topics have in common:
-// faults, checks of manual assignments and of rights, and changes of configs. It knows
-// nothing of response layouts; each handler puts a [Fault] where its key has
-// room for it.
+// Package topicadmin has the logic that the handlers for managing topics share: authorization, the validation
+// of manual replica assignments, and changes to configs. It does not build responses. Each handler copies a
+// [Fault] into the error fields of its own API.
 //
 // This package is for authors of handlers that create, change or delete topics.
 //
 // # Errors
 //
-// Nothing here closes a connection: whatever goes wrong is a Fault, a Kafka
-// error code with a message in Kafka's words. The zero Fault is success.
+// A failure is reported as a Fault, which is a Kafka error code with a message in Kafka's words, so it does
+// not close the connection. The zero Fault means success.
 package topicadmin
 
 import (
@@ -26,34 +25,38 @@ import (
 	"github.com/iggykafka/gateway/internal/scaleout/topology"
 )
 
-// Fault is the outcome for one topic or resource of a request.
+// Fault is the Kafka error code and the error message for one topic or resource of a request. The zero Fault
+// means success.
 type Fault struct {
 	Code int16
 	// Message is nil where Kafka sends none.
 	Message *string
 }
 
-// OK reports whether there is no fault.
+// OK reports whether f means success, which is the error code 0.
 func (f Fault) OK() bool { return f.Code == 0 }
 
-// Refuse returns a fault with a message, which [security.Text] bounds.
+// Refuse returns a Fault with the code of k and a formatted message, which is truncated to [security.MaxText]
+// bytes.
 func Refuse(k *kerr.Error, format string, args ...any) Fault {
 	message := security.Text(format, args...)
 	return Fault{Code: k.Code, Message: &message}
 }
 
-// Faults with a fixed text.
+// These faults are the same for every request.
 var (
+	// DuplicateName is the result for a topic that a request names more than once.
 	DuplicateName = Refuse(kerr.InvalidRequest, "Duplicate topic name.")
-	// TimedOut is the answer to a timeout_ms of zero or less: nothing was done.
+	// TimedOut is the result for a request whose timeout_ms is zero or less. Nothing was changed.
 	TimedOut = Fault{Code: kerr.RequestTimedOut.Code}
-	// OverQuota is the answer to a caller whose controller_mutation_rate does not allow
-	// the change now (KIP-599). Kafka sends no text.
+	// OverQuota is the result for a caller that has exceeded its controller_mutation_rate (KIP-599). As in
+	// Kafka, it has no message.
 	OverQuota = Fault{Code: kerr.ThrottlingQuotaExceeded.Code}
 )
 
-// Failed returns the fault for an error of the backend about topics or configs;
-// the zero Fault for nil. The text of an error that nobody foresaw stays here.
+// Failed converts a backend's error from an operation on topics or configs into a Fault with the code of
+// [errcode.ForTopics]. A nil error gives the zero Fault. Only an invalid config, an internal topic and too
+// many topics get a message, so the text of an unexpected error never reaches the client.
 func Failed(err error) Fault {
 	code := errcode.ForTopics(err)
 	var refused *backend.ConfigError
@@ -70,8 +73,8 @@ func Failed(err error) Fault {
 	return Fault{Code: code}
 }
 
-// Expired returns a fault once ctx has ended: a request whose time is up, or
-// whose client went away, begins nothing more.
+// Expired returns a Fault with REQUEST_TIMED_OUT if ctx has ended, and otherwise the zero Fault. Call it
+// before each change, so that none begins after the request has timed out or its client has disconnected.
 func Expired(ctx context.Context) Fault { return Failed(ctx.Err()) }
 
 // Repeated returns the keys that occur more than once.
@@ -85,8 +88,8 @@ func Repeated[K comparable](keys iter.Seq[K]) map[K]bool {
 	return seen
 }
 
-// CheckReplicas checks one replica list of a manual assignment for a cluster of one
-// broker. The list must be just that one (INVALID_REPLICA_ASSIGNMENT, 39).
+// CheckReplicas validates the replica list of one partition in a manual assignment, for a cluster whose only
+// broker has the ID node. Unless the list is exactly that broker, it returns INVALID_REPLICA_ASSIGNMENT.
 func CheckReplicas(node int32, replicas []int32) Fault { return checkBrokers(nil, node, replicas) }
 
 // checkBrokers checks that a replica list names brokers, each once. gateways may be nil.
@@ -94,8 +97,8 @@ func checkBrokers(gateways backend.Gateways, node int32, replicas []int32) Fault
 	if len(replicas) == 0 {
 		return Refuse(kerr.InvalidReplicaAssignment, "The manual partition assignment includes an empty replica list.")
 	}
-	// In Kafka's order: the lowest faulty broker is named, one that is not there
-	// before one that is there twice.
+	// As in Kafka, the error names the lowest invalid ID, and an unknown broker is reported as unknown even
+	// if it is also repeated.
 	for i, sorted := 0, slices.Sorted(slices.Values(replicas)); i < len(sorted); i++ {
 		switch r := sorted[i]; {
 		case !topology.IsBroker(gateways, node, r):
@@ -107,12 +110,12 @@ func checkBrokers(gateways backend.Gateways, node int32, replicas []int32) Fault
 	return Fault{}
 }
 
-// entryCost is the memory in bytes that the answer about one topic or resource
-// takes beyond its name: the Go value, a message, and both encoded.
+// entryCost is the memory in bytes for one topic or resource in a response, without its name. It covers the Go
+// value, an error message and the encoding of both.
 const entryCost = 512
 
-// Cost returns the memory that the answer about the given names takes, for
-// [handler.Call.Reserve]. A name can return twice: by itself and in a message.
+// Cost estimates the memory in bytes for a response with an entry for each name. Pass the result to the
+// Reserve method of handler.Call. It allows for each name to appear again in an error message.
 func Cost(names iter.Seq[string]) int64 {
 	cost := int64(0)
 	for name := range names {

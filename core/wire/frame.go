@@ -11,21 +11,23 @@ import (
 	"github.com/iggykafka/gateway/core/guard"
 )
 
-// ErrFrameSize: a length prefix that no legal frame has.
+// ErrFrameSize means that a frame's length prefix is below 1 or above the reader's limit.
 var ErrFrameSize = errors.New("illegal frame length")
 
 const (
-	// ReadAhead is the size in bytes of the buffer that a Reader keeps. Frames
-	// that fit are used in place, and cost one read.
+	// ReadAhead is the size in bytes of a Reader's own buffer. A frame that fits into it is used in place,
+	// without a copy.
 	ReadAhead = 2 << 10
-	// firstStep is the room that a frame gets once it has outgrown the
-	// reader's buffer.
+	// firstStep is the size of the first pooled buffer for a frame that does not fit into the reader's own.
 	firstStep = 64 << 10
-	// streamGap is the longest pause after which a large frame still counts for the next one.
+	// streamGap is the longest pause between two large frames for which the first counts as evidence that the
+	// second will arrive in full.
 	streamGap = time.Second
 )
 
-// Reader cuts a stream into frames. It is not safe for concurrent use.
+// Reader splits a byte stream into Kafka's length-prefixed frames. For each frame, call [Reader.Await],
+// [Reader.Prefix] and [Reader.Frame] in this order, and then [Frame.Release]. The steps are separate so that
+// the caller can set deadlines and wait for memory between them. A Reader is not safe for concurrent use.
 type Reader struct {
 	src  io.Reader
 	pool *Pool
@@ -37,25 +39,24 @@ type Reader struct {
 	lastAt   time.Time // when it was complete
 }
 
-// NewReader returns a Reader of src. It refuses frames of more than maxFrame
-// bytes, the prefix not counted, and takes buffers from pool.
+// NewReader returns a Reader that reads from src, and takes the buffers for large frames from pool. It refuses
+// frames of more than maxFrame bytes, not counting the length prefix.
 func NewReader(src io.Reader, pool *Pool, maxFrame int) *Reader {
 	return &Reader{src: src, pool: pool, max: maxFrame, buf: make([]byte, ReadAhead)}
 }
 
-// Limit changes the longest payload that the Reader takes, in bytes, from the next
-// Prefix on.
+// Limit replaces the maxFrame of [NewReader], starting with the next call of Prefix.
 func (r *Reader) Limit(maxFrame int) { r.max = maxFrame }
 
-// Frame is the payload of one frame: header and body of a request.
+// Frame is one request without its length prefix. Payload holds the request's header and body.
 type Frame struct {
 	Payload []byte
 	pool    *Pool
-	lent    *Buffer // nil: the payload lies in the reader's own buffer
+	lent    *Buffer // the pooled buffer, or nil if the payload is in the reader's own
 }
 
-// Release gives the memory of the frame back; its payload must not be used any
-// more. The zero Frame may be released.
+// Release returns the frame's buffer to the pool. The payload must not be used afterwards. Releasing the zero
+// Frame does nothing.
 func (f *Frame) Release() {
 	if f.lent != nil {
 		f.pool.Put(f.lent)
@@ -63,21 +64,21 @@ func (f *Frame) Release() {
 	*f = Frame{}
 }
 
-// Detach gives the Reader a new buffer of its own, so that it may read on while
-// the frame that it returned last is still in use.
+// Detach moves the Reader to a new buffer, so that it can read the next frame while the previous one is still
+// in use. Otherwise that read could overwrite the payload of a small frame.
 func (r *Reader) Detach() {
 	buf := make([]byte, ReadAhead)
 	r.w = copy(buf, r.buf[r.r:r.w])
 	r.r, r.buf = 0, buf
 }
 
-// Await reads until the first byte of a frame is there. The last frame must
-// have been released, or the reader detached, before.
+// Await blocks until the first byte of the next frame has arrived. It returns io.EOF if the stream ends first.
+// Before the call, release the previous frame or call Detach.
 func (r *Reader) Await() error { return r.need(1) }
 
-// Prefix reads the length prefix of the next frame and returns the length of
-// its payload in bytes: between 1 and the reader's limit. It may be
-// called again before the frame is read.
+// Prefix waits for the length prefix of the next frame, and returns the size of its payload in bytes. It
+// returns [ErrFrameSize] unless that is between 1 and the reader's limit. It does not consume the prefix, so
+// it can be called again.
 func (r *Reader) Prefix() (int, error) {
 	if err := r.need(PrefixSize); err != nil {
 		return 0, unexpected(err)
@@ -89,8 +90,9 @@ func (r *Reader) Prefix() (int, error) {
 	return n, nil
 }
 
-// Peek returns as much of the payload as fits the reader's buffer, for the frame whose Prefix has
-// returned size. Those bytes stay part of the frame, and are valid until the next call.
+// Peek waits for the beginning of the next frame's payload, and returns as much as fits into the reader's
+// buffer, without consuming it. size is the result of Prefix. The bytes are valid until the next call on the
+// Reader.
 func (r *Reader) Peek(size int) ([]byte, error) {
 	n := min(PrefixSize+size, len(r.buf))
 	if err := r.need(n); err != nil {
@@ -99,7 +101,8 @@ func (r *Reader) Peek(size int) ([]byte, error) {
 	return r.buf[r.r+PrefixSize : r.r+n], nil
 }
 
-// foreign says what is spoken by who begins like this, if it is known, and is not Kafka's protocol.
+// foreign returns a hint for an error message if an invalid length prefix is really the start of a TLS
+// handshake or an HTTP request.
 func foreign(begin [PrefixSize]byte) string {
 	switch s := string(begin[:]); {
 	case s[:2] == "\x16\x03":
@@ -110,15 +113,17 @@ func foreign(begin [PrefixSize]byte) string {
 	return ""
 }
 
-// Arrived reports whether n bytes are buffered: at least one for Await, all
-// four for Prefix, the four and the payload for Frame, not to read again.
+// Arrived reports whether at least n unread bytes are buffered. Await does not block if one byte is, and
+// Prefix if [PrefixSize] bytes are.
 func (r *Reader) Arrived(n int) bool { return r.w-r.r >= n }
 
-// FrameArrived reports whether a frame with a payload of size bytes is there.
+// FrameArrived reports whether the next frame, whose payload has size bytes, is completely buffered, so that
+// Frame will not block.
 func (r *Reader) FrameArrived(size int) bool { return r.Arrived(PrefixSize + size) }
 
-// Frame reads the rest of the frame whose Prefix has returned size, and charges
-// what its buffer holds to lease before each growth.
+// Frame reads and consumes the next frame. size is the result of Prefix. A frame that does not fit into the
+// reader's own buffer gets a pooled one, whose memory is reserved from lease step by step as the bytes arrive.
+// ctx limits only the wait for that memory.
 func (r *Reader) Frame(ctx context.Context, size int, lease *guard.Lease) (Frame, error) {
 	if PrefixSize+size <= len(r.buf) {
 		if err := r.need(PrefixSize + size); err != nil {
@@ -136,11 +141,12 @@ func (r *Reader) Frame(ctx context.Context, size int, lease *guard.Lease) (Frame
 	return f, nil
 }
 
-// large reads a frame that does not fit the reader's buffer into a lent one.
-// Nothing is lent before the reader's own buffer is full, and the whole not
-// before half of it has come: what comes first waits in parts, so that half of
-// a frame is copied, once. A large frame that came just before counts towards that
-// half, so a stream of similar frames is not copied at all.
+// large reads a frame that does not fit into the reader's buffer into a pooled one.
+//
+// A client must not be able to occupy memory by sending only a length. So large takes no buffer until the
+// reader's own is full, and none of the full size until about half of the frame has arrived. It collects that
+// half in smaller parts, and copies it once. A large frame that came just before counts towards the half, so a
+// stream of similar frames is not copied at all.
 func (r *Reader) large(ctx context.Context, f *Frame, size int, lease *guard.Lease) error {
 	if err := r.need(len(r.buf)); err != nil {
 		return err
@@ -215,7 +221,7 @@ func (r *Reader) need(n int) error {
 	return nil
 }
 
-// unexpected turns an end of the stream inside a frame into what it is.
+// unexpected converts io.EOF to io.ErrUnexpectedEOF, for a stream that ends inside a frame.
 func unexpected(err error) error {
 	if err == io.EOF {
 		return io.ErrUnexpectedEOF

@@ -6,21 +6,19 @@ import (
 	"fmt"
 )
 
-// ErrHeader: a request header runs past the end of its frame.
+// ErrHeader means that a request header is malformed, or extends beyond the end of its frame.
 var ErrHeader = errors.New("malformed request header")
 
-// MinPayload is the length in bytes of the smallest request header, so of the
-// smallest payload: key, version, correlation id and a null client id.
+// MinPayload is the size in bytes of the smallest valid request: an API key, a version, a correlation ID and a
+// null client ID.
 const MinPayload = 10
 
-// keyApiVersions is the one key with a header rule of its own: a client sends
-// it before it knows what the broker speaks, so the response header must be
-// readable by the oldest client at every version (KIP-511).
+// keyApiVersions is the only API whose response header never has tagged fields. A client sends it before it
+// knows the broker's versions, so the oldest client must be able to read that header (KIP-511).
 const keyApiVersions = 18
 
-// Header is the fixed start of every request header. It is the same in header
-// versions 1 and 2; which of the two a request has depends on its key and
-// version, so on the table of handlers: see [Header.Split].
+// Header holds the first three fields of a request header, which are the same in header versions 1 and 2. The
+// API key and version determine the format of the rest, which [Split] parses.
 type Header struct {
 	Key           int16
 	Version       int16
@@ -30,7 +28,8 @@ type Header struct {
 // fixedSize is the length in bytes of the fields of Header.
 const fixedSize = 8
 
-// ParseHeader reads the fixed start of the header of a frame's payload.
+// ParseHeader reads the API key, the version and the correlation ID from a frame's payload. It returns
+// [ErrHeader] if the payload is shorter than [MinPayload].
 func ParseHeader(payload []byte) (Header, error) {
 	if len(payload) < MinPayload {
 		return Header{}, fmt.Errorf("%w: request has only %d bytes", ErrHeader, len(payload))
@@ -42,11 +41,10 @@ func ParseHeader(payload []byte) (Header, error) {
 	}, nil
 }
 
-// Split parses the rest of the header of a payload that ParseHeader accepted,
-// and returns the client id and the body, which alias the payload. A flexible
-// body (KIP-482) has a header of version 2: the same, client id still with a
-// two-byte length, and then a tag section, whose tags are skipped. Any negative
-// client id length means null, which reads as no bytes.
+// Split returns the client ID and the request body of a payload that [ParseHeader] has accepted. Both point
+// into the payload, and a null client ID is nil. Set flexible if the request's version is a flexible one
+// (KIP-482). Its header then ends with tagged fields, which Split skips. It returns [ErrHeader] for a
+// malformed header.
 func Split(payload []byte, flexible bool) (clientID, body []byte, err error) {
 	rest := payload[fixedSize:]
 	n := int(int16(binary.BigEndian.Uint16(rest))) // #nosec G115 -- the same bits, as the protocol has them
@@ -65,8 +63,8 @@ func Split(payload []byte, flexible bool) (clientID, body []byte, err error) {
 	return clientID, rest, nil
 }
 
-// skipTags skips a tag section: count, then number, size and bytes of each tag.
-// Each tag takes two bytes at least, so the walk ends with the frame.
+// skipTags skips a section of tagged fields, which is a count followed by the tag, size and bytes of each
+// field. A field takes at least two bytes, so the size of the frame bounds the loop.
 func skipTags(b []byte) ([]byte, error) {
 	count, b, err := uvarint(b)
 	for ; err == nil && count > 0; count-- {
@@ -97,9 +95,9 @@ func uvarint(b []byte) (uint32, []byte, error) {
 // PrefixSize is the length in bytes of a frame's length prefix.
 const PrefixSize = 4
 
-// AppendResponseHeader starts an answer: room for the length prefix, which
-// [Finish] fills in, the correlation id, and for a flexible body an empty tag
-// section. The answer to ApiVersions never has the tag section.
+// AppendResponseHeader appends the beginning of a response frame to dst: a placeholder for the length prefix,
+// which [Finish] fills in, and the correlation ID. If flexible is set, it adds an empty section of tagged
+// fields, except in a response to ApiVersions.
 func AppendResponseHeader(dst []byte, key int16, flexible bool, correlationID int32) []byte {
 	dst = append(dst, 0, 0, 0, 0)
 	dst = binary.BigEndian.AppendUint32(dst, uint32(correlationID)) // #nosec G115 -- the same bits, as the protocol has them
@@ -109,8 +107,9 @@ func AppendResponseHeader(dst []byte, key int16, flexible bool, correlationID in
 	return dst
 }
 
-// Finish writes the length prefix of an answer of size bytes, itself included, of
-// which answer holds the beginning.
+// Finish writes the length prefix into the first four bytes of answer, which [AppendResponseHeader] has
+// started. size is the size of the whole frame, including that prefix. It may exceed len(answer) if the rest
+// of the response is sent from other buffers.
 func Finish(answer []byte, size int) {
 	binary.BigEndian.PutUint32(answer, uint32(size-PrefixSize)) // #nosec G115 -- the same bits, as the protocol has them
 }

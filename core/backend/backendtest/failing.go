@@ -9,9 +9,9 @@ import (
 	"github.com/iggykafka/gateway/core/backend"
 )
 
-// Failing returns a backend all of whose methods fail with err, for tests of
-// what a handler answers then. Watch reports nothing. b, which may be nil,
-// answers nothing either: it is taken so that a test can swap one for the other.
+// Failing returns a backend whose operations all fail with err, to test how a handler responds to that error.
+// Append reports err for each batch, and the channel of Watch never fires. The first argument is ignored, and
+// may be nil.
 func Failing(_ backend.Backend, err error) backend.Backend { return failing{err} }
 
 type failing struct{ err error }

@@ -8,23 +8,24 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
 )
 
-// Place is where a topic is in Iggy by numbers, as permissions name it.
+// Place identifies an Iggy topic by the numeric IDs of its stream and of itself, which is how Iggy's
+// permissions refer to it.
 type Place struct{ Stream, Topic uint32 }
 
-// Places are the streams that hold Kafka topics, and those topics, by their numbers.
+// Places maps Iggy's numeric IDs to the names of the streams and the Kafka topics that the gateway serves. An
+// authorizer needs it to apply Iggy's permissions to Kafka topics.
 type Places struct {
-	// Streams are the names of the streams.
+	// Streams maps the ID of each existing stream to its name.
 	Streams map[uint32]string
-	// Missing says that one of the streams is not there; it would be made with its first
-	// topic.
+	// Missing reports that a configured stream does not exist yet. It is created with its first topic.
 	Missing bool
-	// Topics are the names of the topics to Kafka clients.
+	// Topics maps each Iggy topic to the name under which Kafka clients see it.
 	Topics map[Place]string
 }
 
-// User returns a user of the Iggy server and what it may do: client.ErrNoUser,
-// backend.ErrUnavailable; code 41 (driver.Code) where the gateway's own user lacks the
-// permission read_users.
+// User returns a user of the Iggy server with its permissions. It returns client.ErrNoUser if there is no such
+// user, and backend.ErrUnavailable if the server cannot be asked. If the gateway's own user lacks the
+// permission read_users, client.Code returns 41 for the error.
 func (s *Store) User(ctx context.Context, name string) (iggcon.UserInfoDetails, error) {
 	if err := s.serving(); err != nil {
 		return iggcon.UserInfoDetails{}, err
@@ -32,7 +33,8 @@ func (s *Store) User(ctx context.Context, name string) (iggcon.UserInfoDetails, 
 	return s.server.User(ctx, name)
 }
 
-// UserNames returns the names of all users of the Iggy server. Errors as User.
+// UserNames returns the names of all users of the Iggy server. Like [Store.User], it needs the permission
+// read_users.
 func (s *Store) UserNames(ctx context.Context) ([]string, error) {
 	if err := s.serving(); err != nil {
 		return nil, err
@@ -40,9 +42,9 @@ func (s *Store) UserNames(ctx context.Context) ([]string, error) {
 	return s.server.UserNames(ctx)
 }
 
-// CheckPassword asks the Iggy server whether a user has a password:
-// client.ErrWrongPassword, client.ErrInactive. Any other error means that it could not
-// be found out.
+// CheckPassword verifies a user's password with the Iggy server. It returns client.ErrWrongPassword for a
+// wrong password or an unknown user, and client.ErrInactive for a deactivated user. Any other error means that
+// the password could not be checked.
 func (s *Store) CheckPassword(ctx context.Context, name, password string) error {
 	if err := s.serving(); err != nil {
 		return err
@@ -50,14 +52,16 @@ func (s *Store) CheckPassword(ctx context.Context, name, password string) error 
 	return s.server.CheckPassword(ctx, name, password)
 }
 
-// StreamOf returns the stream in which a topic is, or would be made. It asks nobody.
+// StreamOf returns the name of the Iggy stream that holds a Kafka topic, or would hold it if it were created.
+// It uses only the configuration, and sends no request.
 func (s *Store) StreamOf(topic string) string { return s.names.Locate(topic).Stream }
 
-// Mapped reports whether there are topics in more than one stream, as iggy.topic_map
-// has it.
+// Mapped reports whether iggy.topic_map has entries, so that topics may be in other streams than the default
+// one.
 func (s *Store) Mapped() bool { return s.names.Mapped() }
 
-// Places returns where topics are, as it is now or was a second ago.
+// Places returns the IDs of the streams and topics that the gateway serves. The list of topics may be up to a
+// second old.
 func (s *Store) Places(ctx context.Context) (Places, error) {
 	if err := s.serving(); err != nil {
 		return Places{}, err

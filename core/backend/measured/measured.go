@@ -1,9 +1,9 @@
-// Package measured puts around a backend what measures it: how long each of its
-// operations takes, which errors it returns, and how many records and bytes go in
-// and out. With a tracer each operation is a span below that of its request.
+// Package measured wraps a backend with Prometheus metrics: the duration and the errors of each operation, and
+// the numbers of records and bytes that are written and read. If tracing is enabled, each operation also gets
+// a span below that of its request.
 //
-// This package is for package chosen, which applies it to every backend, and for programs that
-// provide a backend without that package.
+// Package chosen wraps every backend in it. Only a program that provides a backend without that package needs
+// to use this one.
 package measured
 
 import (
@@ -18,8 +18,8 @@ import (
 	"github.com/iggykafka/gateway/internal/requests/tracer"
 )
 
-// Backend is a backend that is measured. Watch and ClusterID are not: they only
-// look at what is in memory.
+// Backend passes each call to the embedded backend, and records its metrics. Watch and ClusterID are not
+// measured, because they only read memory.
 type Backend struct {
 	backend.Backend
 	ops     operations
@@ -29,14 +29,14 @@ type Backend struct {
 
 var _ backend.Backend = (*Backend)(nil)
 
-// Healthy returns what the backend says of its health, where it has something to
-// say beyond being open.
+// Healthy returns the result of the wrapped backend's health check, or nil if it has none.
 func (b *Backend) Healthy(ctx context.Context) error { return backend.Healthy(ctx, b.Backend) }
 
 // Unwrap implements backend.Wrapper. Optional capabilities are not measured.
 func (b *Backend) Unwrap() backend.Backend { return b.Backend }
 
-// Concurrency implements backend.Concurrent.
+// Concurrency implements [backend.Concurrent]. It returns the wrapped backend's concurrency if self is b. A
+// type that merely embeds b gets the zero value, because its own methods may not support concurrent calls.
 func (b *Backend) Concurrency(self backend.Logs) backend.Concurrency {
 	if own, _ := self.(*Backend); own != b {
 		return backend.Concurrency{}
@@ -44,8 +44,8 @@ func (b *Backend) Concurrency(self backend.Logs) backend.Concurrency {
 	return backend.ConcurrencyOf(b.Backend)
 }
 
-// started is what calls are timed from: the time since then takes one look at one
-// clock, where time.Now looks at two. Calls into memory take little longer.
+// started is the reference point for timing calls. time.Since reads only the monotonic clock, while time.Now
+// reads the wall clock too. That matters for operations that are served from memory.
 var started = time.Now()
 
 // call is one call of an operation.
@@ -55,7 +55,7 @@ type call struct {
 	span  trace.Span
 }
 
-// begin begins a call. Only what belongs to a request is traced.
+// begin starts timing an operation. It starts a span only if ctx belongs to a traced request.
 func (b *Backend) begin(ctx context.Context, op *operation) (context.Context, call) {
 	c := call{op: op, began: time.Since(started)}
 	if b.tracer != nil && trace.SpanFromContext(ctx).IsRecording() {
@@ -64,7 +64,7 @@ func (b *Backend) begin(ctx context.Context, op *operation) (context.Context, ca
 	return ctx, c
 }
 
-// end ends it, and counts and returns its error.
+// end records the operation's duration and error, ends its span, and returns err.
 func (c call) end(err error) error {
 	c.op.duration().Observe((time.Since(started) - c.began).Seconds())
 	if err != nil {
@@ -80,7 +80,7 @@ func (c call) end(err error) error {
 	return err
 }
 
-// causes name the errors of a backend in a label.
+// causes maps the errors of a backend to the values of a metric label.
 var causes = []struct {
 	err  error
 	name string
@@ -106,10 +106,10 @@ var causes = []struct {
 	{context.DeadlineExceeded, "deadline"},
 }
 
-// trouble are the causes that are no answers to what clients ask.
+// trouble lists the causes that indicate a failure of the backend, as opposed to a refused request.
 var trouble = [...]string{"unavailable", "outcome_unknown", "storage", "other"}
 
-// cause names an error; "other" is one that nobody foresaw.
+// cause returns the label value for an error, which is "other" for an unexpected one.
 func cause(err error) string {
 	for _, c := range causes {
 		if errors.Is(err, c.err) {

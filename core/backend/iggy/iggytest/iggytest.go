@@ -1,35 +1,34 @@
 package iggytest
 
-// Credentials of every server of this package.
+// Username and Password are the credentials of the root user on every server of this package.
 const (
 	Username = "iggy"
 	Password = "iggy-secret"
 )
 
-// Server is a server under a test's control. It runs when a test gets it, on
-// 127.0.0.1 and a port of its own, and has ended when the test has.
+// Server is a real or fake Iggy server that a test controls. It is already running when the test gets it, on a
+// port of its own on 127.0.0.1, and is shut down when the test ends.
 type Server interface {
-	// Address is host:port, the same after every Restart.
+	// Address returns the server's host:port, which stays the same when it is started again.
 	Address() string
-	// Kill ends the server at once, as kill -9 does, and returns when it is gone.
+	// Kill ends the server immediately, as kill -9 does, and waits until it has exited.
 	Kill()
-	// Stop ends it in order.
+	// Stop shuts the server down gracefully, and waits until it has exited.
 	Stop()
-	// Start starts it again over the same data and returns when it accepts
-	// connections.
+	// Start restarts a killed or stopped server with its data, and waits until it accepts connections.
 	Start()
-	// Pause stops it where it stands (SIGSTOP): connections stay open and
-	// silent. Resume lets it go on.
+	// Pause freezes the server, as SIGSTOP does. Its connections stay open, but get no responses.
 	Pause()
+	// Resume lets a paused server continue.
 	Resume()
-	// Tear ends it as a kill does that comes between the writes of a message and
-	// of its index, and starts it again: a message that nobody sent, and that was
-	// never answered, is in the log beyond its end. The message that is sent next
-	// gets that offset, and every poll by offset whose range touches it is
-	// refused from then on (4100 or 4027). A poll by timestamp is not refused and
-	// returns the bytes of both. A message that is the first of a segment keeps
-	// its offset, and none that follow in the segment are found under theirs.
-	// Nothing else may send to the partition meanwhile. With server 0.9, Tear skips
-	// the test.
+	// Tear simulates a torn write in a partition, and restarts the server. It leaves the state of a crash
+	// between the write of a message and the write of its index entry: the log file ends with an
+	// unacknowledged message that the index lacks. Nothing else may send to the partition during the call.
+	// Only Iggy 0.8 has torn writes, so with any other version Tear skips the test.
+	//
+	// The next message that is sent gets the same offset as the torn one. From then on, a poll by offset whose
+	// range includes it fails with status 4100 or 4027, and a poll by timestamp returns the bytes of both
+	// messages. If the torn message is the first of its segment, it keeps its offset instead, and no later
+	// message of that segment is found under its own offset.
 	Tear(stream, topic string, partition uint32)
 }

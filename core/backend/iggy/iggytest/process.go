@@ -19,17 +19,18 @@ import (
 )
 
 const (
-	// startTimeout is how long a server may take until it accepts a login.
+	// startTimeout limits the wait for a starting server to accept a login.
 	startTimeout = time.Minute
-	// stopTimeout is how long an orderly end may take.
+	// stopTimeout limits a graceful shutdown.
 	stopTimeout = 30 * time.Second
-	// startPoll is how long to wait between two looks at a server that starts.
+	// startPoll is the interval between login attempts while a server starts.
 	startPoll = 5 * time.Millisecond
-	// gonePoll is the same for the port of one that has ended.
+	// gonePoll is the interval between checks that the port of an exited server is closed.
 	gonePoll = time.Millisecond
 )
 
-// process is an iggy-server; its errors are for who has no testing.TB.
+// process controls an iggy-server process. Its methods return errors, so that callers without a testing.TB can
+// use it.
 type process struct {
 	binary, data, output string
 	args                 []string
@@ -38,14 +39,14 @@ type process struct {
 	port                 *porttest.Port
 
 	mu  sync.Mutex
-	run *run // nil when it does not run
+	run *run // nil while the server is not running
 }
 
-// run is one life of a process.
+// run is one execution of the server, from its start to its exit.
 type run struct {
 	process *os.Process
-	ended   chan struct{} // closed when it is gone
-	err     error         // how it ended, from then on
+	ended   chan struct{} // closed when the process has exited
+	err     error         // the result of Wait, valid once ended is closed
 }
 
 func (p *process) Address() string { return p.port.Address }
@@ -69,9 +70,8 @@ func (p *process) start() error {
 	return p.ready(ctx, r)
 }
 
-// launch starts the program from a thread of its own, which lives as long as
-// the program: the kernel ends the program when that thread ends, and so
-// however this process ends.
+// launch starts the program from a goroutine that stays locked to its thread until the program exits. The
+// kernel kills the program when that thread ends, so the server never outlives the test binary.
 func (p *process) launch() (*run, error) {
 	output, err := os.OpenFile(p.output, os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)
 	if err != nil {
@@ -150,7 +150,7 @@ func (p *process) dial() (*wiretest.Conn, error) {
 	return conn, nil
 }
 
-// client is the TLS of a connection to this server alone.
+// client returns the TLS configuration for a connection to this server, or nil if it uses plaintext.
 func (o options) client() *tls.Config {
 	if o.cert == "" {
 		return nil
@@ -158,7 +158,7 @@ func (o options) client() *tls.Config {
 	return &tls.Config{InsecureSkipVerify: true} //nolint:gosec // the server is ours
 }
 
-// take returns the life that runs, and leaves the process without one.
+// take returns the current run, if any, and marks the server as not running.
 func (p *process) take() *run {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -167,7 +167,7 @@ func (p *process) take() *run {
 	return r
 }
 
-// kill ends the server at once and returns when it is gone.
+// kill kills the server, and waits until it has exited.
 func (p *process) kill() error {
 	r := p.take()
 	if r == nil {
@@ -179,10 +179,9 @@ func (p *process) kill() error {
 	return p.gone(r, nil)
 }
 
-// gone waits for the end of a life, and then until its listener is closed too:
-// the kernel takes down what was under way in an io_uring only after the
-// process, and until then the listener takes connections that lead nowhere.
-// It returns err, or what went wrong when that is nil.
+// gone waits until the process has exited and its port is closed. The kernel cancels pending io_uring
+// operations only after the exit, and until then the listener accepts connections that nobody serves. It
+// returns err, joined with an error of its own if the port stays open.
 func (p *process) gone(r *run, err error) error {
 	<-r.ended
 	for end := time.Now().Add(stopTimeout); time.Now().Before(end); time.Sleep(gonePoll) {
@@ -195,7 +194,7 @@ func (p *process) gone(r *run, err error) error {
 	return errors.Join(err, errors.New("iggytest: the port of an iggy-server that has ended stays open"))
 }
 
-// stop ends the server in order; one that does not heed it is killed.
+// stop shuts the server down with SIGTERM, and kills it if it has not exited after stopTimeout.
 func (p *process) stop() error {
 	r := p.take()
 	if r == nil {
@@ -213,7 +212,7 @@ func (p *process) stop() error {
 	}
 }
 
-// pause and resume stop the server where it stands and let it go on.
+// pause freezes the server until resume is called.
 func (p *process) pause() error {
 	p.mu.Lock()
 	defer p.mu.Unlock()

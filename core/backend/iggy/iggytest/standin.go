@@ -60,7 +60,8 @@ func (s *Standin) Start() {
 	s.must(s.Server.Start())
 }
 
-// Tear kills it while it writes a message.
+// Tear implements [Server]. It kills the fake server, adds a torn message to the partition, and starts it
+// again.
 func (s *Standin) Tear(stream, topic string, partition uint32) {
 	s.t.Helper()
 	skipTear(s.t, s.options.version)

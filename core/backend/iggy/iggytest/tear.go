@@ -15,7 +15,8 @@ import (
 // indexSize is the length of a message's entry in an index file.
 const indexSize = 16
 
-// Tear sends a message, kills it and takes the index of the message away.
+// Tear implements [Server]. It sends a message, kills the server, removes that message's entry from the index
+// file, and starts the server again.
 func (p *Process) Tear(stream, topic string, partition uint32) {
 	p.t.Helper()
 	skipTear(p.t, p.options.version)

@@ -10,27 +10,26 @@ import (
 	"github.com/iggykafka/gateway/internal/storage/gapmarker"
 )
 
-// DefaultBatchBytes is about the size of the batches that a Batcher makes.
+// DefaultBatchBytes is the default of [Batcher.BatchBytes].
 const DefaultBatchBytes = 1 << 20
 
-// Batcher makes whole record batches from polled messages, for consumers. The
-// fields are set before the first use. One goroutine at a time may use it, again
-// and again; it keeps a little memory between uses.
+// Batcher converts polled Iggy messages into Kafka record batches for a Fetch response. Set its fields before
+// the first call of [Batcher.Append]. It reuses its buffers between calls, and is not safe for concurrent use.
 type Batcher struct {
-	// BatchBytes is the size, before compression, at which a batch is ended; 0
-	// means DefaultBatchBytes. A record above it has a batch of its own.
+	// BatchBytes is the maximum size of a batch before compression. 0 means DefaultBatchBytes. A larger record
+	// gets a batch of its own.
 	BatchBytes int
-	// Codec compresses the batches, each unless that makes it larger.
+	// Codec compresses the batches. A batch that it would not make smaller is left uncompressed.
 	Codec record.Codec
 	// ProducerCodec compresses a record as its producer did, if its message names
 	// a codec. Codec applies to the others. A batch ends where the codec changes.
 	ProducerCodec bool
-	// LogAppendTime gives records the time of their append: that of the
-	// gateway's which wrote them, or the server's for messages of native clients.
-	// A batch ends where it changes.
+	// LogAppendTime gives each record the time at which it was appended. That is the gateway's time for a
+	// message that a gateway wrote, and the Iggy server's for a message of a native client. A batch ends where
+	// that time changes.
 	LogAppendTime bool
-	// Unreadable, when it is set, is told of each message that is left out
-	// because it cannot be read; the error is an ErrUnreadable.
+	// Unreadable, if not nil, is called for each message that is skipped because it cannot be decoded. The
+	// error matches ErrUnreadable.
 	Unreadable func(offset int64, err error)
 
 	decoder decoder
@@ -38,38 +37,35 @@ type Batcher struct {
 	marker  []byte // memory for a control batch
 }
 
-// Want is what a Batcher is asked for.
+// Want holds the start offset and the size limit for one call of [Batcher.Append].
 type Want struct {
-	// From is the offset that is asked for: messages below it are passed over,
-	// and the first batch begins with it, so that it covers a gap in front of the
-	// first message.
+	// From is the offset that the consumer has asked for. Messages below it are skipped. If the first message
+	// has a higher offset, the first batch still begins at From, and so covers the gap.
 	From int64
-	// MaxBytes bounds what is appended; it is never exceeded, but for
-	// AtLeastOne.
+	// MaxBytes limits the number of bytes that are appended. Only AtLeastOne can exceed it.
 	MaxBytes int
-	// AtLeastOne has the first record appended whatever its size (KIP-74), as the
-	// only one of its batch when that is above MaxBytes.
+	// AtLeastOne appends the first record even if it exceeds MaxBytes (KIP-74). Its batch then has no other
+	// record.
 	AtLeastOne bool
 }
 
-// Batched is what came of it.
+// Batched reports how far a call of [Batcher.Append] got.
 type Batched struct {
-	// Messages is how many were used up, from the first on, those that are left
-	// out included.
+	// Messages is the number of leading messages that were consumed, including skipped ones.
 	Messages int
-	// Next is the offset behind the last message that was used up, and From when
-	// none was.
+	// Next is the offset at which to continue. It follows the last consumed message, and is at least
+	// Want.From.
 	Next int64
-	// Records and Bytes are what was appended.
+	// Records and Bytes are the numbers of records and of bytes that were appended.
 	Records, Bytes int
 }
 
-// Append appends whole batches to dst that hold the messages' records, as many
-// as fit, and returns it. The messages' offsets must ascend. Offsets without a
-// readable message become gaps, which batches may have inside and at both ends,
-// as after compaction. A transactional batch or a marker covers no gap, because
-// its offsets decide which transaction it belongs to. Without any readable message
-// there is no batch; see AppendGap.
+// Append converts as many leading messages as fit w.MaxBytes into whole batches, appends those to dst and
+// returns the result. The offsets of the messages must ascend.
+//
+// An offset without a readable message becomes a gap, which a batch may have inside and at both ends, as after
+// compaction. A transactional batch or a marker covers no gap, because its offsets decide which transaction it
+// belongs to. If no message is readable, nothing is appended; see [AppendGap].
 func (b *Batcher) Append(dst []byte, messages []Message, w Want) ([]byte, Batched) {
 	a := appending{Batcher: b, want: w, out: dst, start: len(dst), begin: w.From, done: Batched{Next: w.From}}
 	if b.Codec == record.None && cap(dst)-len(dst) < w.MaxBytes {
@@ -87,7 +83,7 @@ func (b *Batcher) Append(dst []byte, messages []Message, w Want) ([]byte, Batche
 	return a.out, a.done
 }
 
-// appending is one Append at work.
+// appending is the state of one call of Append.
 type appending struct {
 	*Batcher
 	want  Want
@@ -96,7 +92,7 @@ type appending struct {
 	done  Batched
 	begin int64 // the offset that the next batch covers first
 
-	open        bool  // a batch is being built, behind out
+	open        bool  // a batch is being built after the end of out
 	base        int64 // its base offset
 	baseTime    int64
 	last        int64 // the offset of its last record
@@ -104,11 +100,11 @@ type appending struct {
 	transaction transaction
 }
 
-// recordFrame is about what a record takes in a batch beside its fields.
+// recordFrame is the approximate overhead of a record in a batch, besides its key, value and headers.
 const recordFrame = 16
 
-// estimate returns about how long the batches will be, from above where the
-// messages have no more headers than usual.
+// estimate returns the approximate size of the batches. It is an upper bound unless the messages have
+// unusually many headers.
 func estimate(messages []Message, w Want) int {
 	n := record.HeaderSize
 	for i := range messages {
@@ -120,7 +116,7 @@ func estimate(messages []Message, w Want) int {
 	return n
 }
 
-// message uses a message up; false says that there is no room for it.
+// message converts or skips one message. It returns false if the message does not fit.
 func (a *appending) message(m *Message) bool {
 	offset := int64(m.Header.Offset)
 	if offset < a.done.Next {
@@ -209,7 +205,7 @@ func (a *appending) addSimilar(messages []Message) {
 // needsOne reports whether the next record is appended whatever its size.
 func (a *appending) needsOne() bool { return a.done.Records == 0 && a.want.AtLeastOne }
 
-// extend adds a record to the batch that is open, when it belongs there and fits.
+// extend adds a record to the open batch. It returns false if the record does not fit or needs a new batch.
 func (a *appending) extend(r *record.Record, offset, timestamp int64) bool {
 	if offset-a.base > math.MaxInt32 || a.LogAppendTime && timestamp != a.baseTime {
 		return false
@@ -218,8 +214,8 @@ func (a *appending) extend(r *record.Record, offset, timestamp int64) bool {
 	return a.builder.AddWithin(r, min(a.batchBytes(), a.room()))
 }
 
-// finish ends the batch that is open. Unless it is transactional, it covers what has
-// been passed over behind its last record.
+// finish ends the open batch. Unless that is transactional, it also covers the skipped offsets after its last
+// record.
 func (a *appending) finish() {
 	if !a.open {
 		return
@@ -231,11 +227,10 @@ func (a *appending) finish() {
 	a.out, a.open = a.builder.Finish(int32(min(a.begin-1-a.base, math.MaxInt32))), false
 }
 
-// room returns how much may be appended to the batches that are finished.
+// room returns the number of bytes that may still follow the finished batches.
 func (a *appending) room() int { return a.want.MaxBytes - (len(a.out) - a.start) }
 
-// crumbs reports whether compression has left so little room that another batch
-// is not worth its making.
+// crumbs reports whether so few bytes remain that another compressed batch is not worth building.
 func (a *appending) crumbs(codec record.Codec) bool {
 	return codec != record.None && a.done.Records > 0 && a.room() < min(a.batchBytes(), a.want.MaxBytes)/8
 }
@@ -247,13 +242,13 @@ func (b *Batcher) batchBytes() int {
 	return min(b.BatchBytes, largestBatch)
 }
 
-// largestBatch, in bytes, is far above what a server stores in a message and below
-// what the length of a batch can say.
+// largestBatch limits the size of a batch in bytes. It is far above Iggy's largest message, and fits a batch's
+// length field.
 const largestBatch = 1 << 30
 
-// AppendGap appends batches that cover the offsets from first to last and have no record there,
-// for a consumer that asked for first. Each has one record just before its offsets, which
-// consumers drop.
+// AppendGap appends to dst placeholder batches that cover the offsets from first to last, inclusive. They move
+// a consumer that has asked for first past a range without records. Each has one record just before its range,
+// which consumers discard.
 func AppendGap(dst []byte, first, last int64) []byte {
 	return gapmarker.AppendPlaceholder(dst, first, last)
 }

@@ -11,10 +11,9 @@ import (
 	"github.com/iggykafka/gateway/core/record"
 )
 
-// Decode reads a message into r, whose memory for headers it uses again. Key and
-// value alias the message. A message without the mark of a gateway, as native
-// clients write them, has a null key, all its user headers and its payload as
-// value. ErrUnreadable.
+// Decode converts an Iggy message into the Kafka record r, and reuses the memory of r.Headers. The key and the
+// value point into the message. A native client's message gives a record with a null key, with its payload as
+// the value, and with all of its user headers. The error matches [ErrUnreadable].
 func Decode(m *Message, r *Record) error {
 	var d decoder
 	if err := d.decode(m); err != nil {
@@ -27,8 +26,8 @@ func Decode(m *Message, r *Record) error {
 	return nil
 }
 
-// Timestamp returns the timestamp of the record that a message stores, in ms
-// since the epoch, as a Batcher with that setting shows it. ErrUnreadable.
+// Timestamp returns the timestamp of the record that a message stores, in ms since the epoch. logAppendTime
+// has the meaning of [Batcher.LogAppendTime]. The error matches [ErrUnreadable].
 func Timestamp(m *Message, logAppendTime bool) (int64, error) {
 	d, ok := decoders.Get().(*decoder)
 	if !ok {

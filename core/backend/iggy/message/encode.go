@@ -11,8 +11,9 @@ import (
 	"github.com/iggykafka/gateway/core/record"
 )
 
-// Encode returns the message that stores a record; ErrTooLarge. Its payload
-// aliases the record's value unless the record needs an envelope.
+// Encode converts a Kafka record into an Iggy message with the given ID. The payload points into the record's
+// value, unless the record needs an envelope. It returns [ErrTooLarge] if the record does not fit into a
+// message.
 func Encode(r *Record, id ID) (Message, error) { return new(encoder).encodeRecord(r, id) }
 
 func (e *encoder) encodeRecord(r *Record, id ID) (Message, error) {

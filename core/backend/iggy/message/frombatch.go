@@ -7,36 +7,32 @@ import (
 	"github.com/iggykafka/gateway/core/record"
 )
 
-// Limits bound what the records of a batch may become.
+// Limits restricts the size of the messages into which a batch is converted.
 type Limits struct {
-	// MaxRecordBytes bounds what a compressed record may grow to
+	// MaxRecordBytes limits the decompressed size of each record in a compressed batch
 	// (max.decompressed.message.bytes).
 	MaxRecordBytes int32
-	// MaxBytes bounds the messages of the batch together, as they are sent:
-	// payloads, user headers and Overhead for each. It is what keeps a small
-	// compressed batch from becoming more than there is memory for.
+	// MaxBytes limits the total [Size] of the batch's messages. It keeps a small compressed batch from
+	// exhausting the memory.
 	MaxBytes int64
-	// WriterEpoch leaves room in each message for WithWriterEpoch. [Stream] adds the header
-	// itself, for [Writer.Stamp].
+	// WriterEpoch reserves space in each message's user headers for the header that [WithWriterEpoch] adds.
+	// [Stream] adds that header itself, for [Writer.Stamp] to fill in.
 	WriterEpoch bool
 }
 
-// FromBatch appends a message for every record of a batch to dst, in order.
+// FromBatch converts each record of a Kafka batch into an Iggy message, and appends those to dst in order.
 //
-// The ids are those of NewID where the batch has a producer id, and random where
-// it has none. A batch with the time of its append gives that time to all its
-// messages. The records of a transactional batch, and a marker, are labelled.
-// The messages of a compressed batch are not compressed, and name its codec.
+// The messages get their IDs from [NewID] if the batch has a producer ID, and random ones otherwise. A
+// LogAppendTime batch gives its time to all of its messages. The messages of a transactional batch or a marker
+// are labeled as such. Those of a compressed batch are uncompressed, but name its codec.
 //
-// The messages are read only. Payloads of an uncompressed batch alias its
-// bytes, which must stay as they are for as long as the messages are used;
-// everything else is new, in a few pieces of memory that all messages of the
-// batch share. b is not changed.
+// The caller must not modify the messages. The payloads of an uncompressed batch point into b.Bytes, which
+// must stay unchanged while the messages are in use. All other bytes are in a few new buffers that the
+// messages share. FromBatch does not modify b.
 //
-// ErrTooLarge: a record that Iggy does not store, or more than MaxBytes.
-// record.ErrInvalid: records that do not decode. The error of ctx, which is
-// looked at while compressed records are read. After an error dst comes back as
-// it was.
+// It returns [ErrTooLarge] if a record does not fit into an Iggy message, or if the messages exceed
+// limits.MaxBytes. It returns record.ErrInvalid if the records cannot be decoded, and the error of ctx if that
+// ends while compressed records are read. After an error, dst is returned unchanged.
 func FromBatch(ctx context.Context, dst []Message, b record.Batch, limits Limits) ([]Message, error) {
 	c := Converter{messages: dst}
 	if err := c.convert(ctx, b, limits); err != nil {
@@ -45,8 +41,8 @@ func FromBatch(ctx context.Context, dst []Message, b record.Batch, limits Limits
 	return c.messages, nil
 }
 
-// Converter is FromBatch with memory that is reused. It allocates nothing for a batch that
-// resembles the previous one. The zero value is ready, for one goroutine at a time.
+// Converter converts batches as [FromBatch] does, but reuses its memory, so it allocates nothing for a batch
+// that resembles the previous one. The zero value is ready to use. It is not safe for concurrent use.
 type Converter struct {
 	batchEncoder
 	messages []Message
@@ -88,8 +84,8 @@ func (c *Converter) convert(ctx context.Context, b record.Batch, limits Limits) 
 	return err
 }
 
-// The number of messages that there is room for at first: what the batch claims,
-// as far as its bytes and the limits can be true to it.
+// These bound the number of messages that are allocated in advance, because the record count in a
+// batch's header may be false.
 const (
 	smallestRecord  = 8    // bytes, uncompressed
 	expectedAtFirst = 1024 // of a compressed batch
@@ -113,7 +109,8 @@ func (c *Converter) next() *Message {
 
 func (c *Converter) add(r *record.Record) error { return c.encodeNext(c.next(), r) }
 
-// Size returns how many bytes a message takes in a request.
+// Size returns the number of bytes that a message takes in a request: its payload, its user headers and
+// [Overhead].
 func Size(m *Message) int64 {
 	return Overhead + int64(len(m.Payload)) + int64(len(m.UserHeaders))
 }

@@ -1,21 +1,30 @@
 package wal
 
-// A mark is an entry without data. Its position is where the durable part of the segment ended when it was
-// appended. One precedes each entry that follows bytes of which this log has no copy, until those are synced and
-// an entry has followed them.
+// This file lets recovery tell an interrupted write from damage to acknowledged records.
 //
-// Say that a large batch waits for the sync of its segment, that a small one behind it is committed here, and
-// that the power fails. Neither was acknowledged. The file system can leave zeros in the place of the large
-// one, and a replay would put the small one behind them. That is just how damage to an acknowledged batch
-// looks. Only the mark tells the two apart. Once the large batch is synced, both are acknowledged, so another
-// mark says that, even if no entry follows.
+// A batch becomes durable in one of two ways. A small batch is copied into this log. A large one is not, and
+// waits for a sync of its own segment. So the log's entries for a segment can have gaps.
+//
+// Say that a large batch is waiting for its sync, that the small batch after it is committed to this log, and
+// that the power fails. Neither batch was acknowledged, so both may be dropped. But the file system can leave
+// zeros in place of the large batch, and a replay would write the small one after them. Recovery would then
+// find invalid bytes before a valid batch, which is exactly how damage to an acknowledged batch looks.
+//
+// A mark tells the two cases apart. It is an entry without data, whose position is the end of the segment's
+// durable part at the time of the mark. After a large batch, package durability writes a mark before each
+// entry, until that batch is synced and one more entry has followed. A gap above the highest mark was never
+// known to be synced, so the replay may end the segment there.
+//
+// Once the large batch is synced, both batches are acknowledged, and must no longer be dropped in silence.
+// Another mark therefore records that sync, even if no entry follows.
 
-// Mark adds a mark to the next commit. It returns what Append does.
+// Mark adds to the next commit a mark which says that the first durable bytes of the segment are synced. Its
+// result is that of Append.
 func (l *Log) Mark(segment Segment, durable int64) *Commit {
 	return l.Append(Entry{Segment: segment, Position: durable}, func() {})
 }
 
-// Gap is the bytes of a segment from one position up to another.
+// Gap is a range of a segment's bytes of which the log has no copy. To is exclusive.
 type Gap struct{ From, To int64 }
 
 // UnsyncedGaps returns, in order, the gaps before entries that were still not durable when the last entry or mark

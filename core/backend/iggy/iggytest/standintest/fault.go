@@ -7,33 +7,32 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/iggytest/wiretest"
 )
 
-// Kind is what goes wrong with a request.
+// Kind selects what a [Fault] does to a request.
 type Kind int
 
-// Kinds of faults.
+// These are the kinds of faults. Bytes, Pace, Length and Status are fields of the [Fault], and Release is
+// [Injected.Release].
 const (
 	_ Kind = iota
-	// CutBefore ends the connection before the request is executed.
+	// CutBefore closes the connection without executing the request.
 	CutBefore
-	// CutAfter executes it and ends the connection before the reply.
+	// CutAfter executes the request, and closes the connection without a response.
 	CutAfter
-	// CutWithin executes it and ends the connection after Bytes bytes of the
-	// reply.
+	// CutWithin executes the request, and closes the connection after the first Bytes bytes of the response.
 	CutWithin
-	// SilentBefore does nothing until Release; then the request is executed and
-	// answered, whether or not the client is still there, as a server does that
-	// was paused.
+	// SilentBefore holds the request until Release. It then executes it and responds, even if the client has
+	// disconnected, as a paused server would.
 	SilentBefore
-	// SilentAfter executes it and does not answer until Release.
+	// SilentAfter executes the request, and holds its response until Release.
 	SilentAfter
-	// Drip executes it and sends the reply a byte at a time, Pace apart.
+	// Drip executes the request, and sends the response one byte at a time, with a pause of Pace after each.
 	Drip
-	// WrongLength executes it and answers with Length as the length of the
-	// reply, whatever follows.
+	// WrongLength executes the request, and puts Length into the length field of an otherwise correct
+	// response.
 	WrongLength
-	// Refuse answers with Status without executing it.
+	// Refuse responds with the error Status, without executing the request.
 	Refuse
-	// RefuseAfter executes it and answers with Status all the same.
+	// RefuseAfter executes the request, but responds with the error Status.
 	RefuseAfter
 
 	// The remaining kinds are for servers 0.9 and 0.10.
@@ -56,29 +55,29 @@ const (
 	InTransit
 )
 
-// Fault is a rule: which requests are hit, and what becomes of them.
+// Fault describes a failure to inject with the server's Inject method: which requests it affects, and what
+// happens to them.
 type Fault struct {
-	// Code is the code of the requests; 0 is any. With server 0.10, PollMessages includes
-	// waiting polls and fetches, and UpdateTopic, UpdateStream and UpdateUser stand for the
-	// request that has replaced them.
+	// Code is the command code of the affected requests, such as wiretest.SendMessages. 0 matches every
+	// command. With server 0.10, PollMessages includes waiting polls and fetches, and UpdateTopic,
+	// UpdateStream and UpdateUser stand for the request that has replaced them.
 	Code uint32
-	// Stream and Topic, when they are set, are the names in the requests that
-	// are hit.
+	// Stream and Topic, if not empty, restrict the fault to requests with these names.
 	Stream, Topic string
-	// Nth is the first of these requests to be hit, counted from now; 0 is 1,
-	// the next one.
+	// Nth selects the first matching request to affect, counted from the injection. Both 0 and 1 mean the next
+	// one.
 	Nth int
-	// Times is how many are hit from there on: 0 is 1, and -1 all.
+	// Times is the number of matching requests to affect from there on. 0 means one, and -1 means all.
 	Times int
 
 	Kind   Kind
-	Status uint32
-	Length uint32
-	Bytes  int
-	Pace   time.Duration
+	Status uint32        // the Iggy error code for Refuse and RefuseAfter
+	Length uint32        // the false length for WrongLength
+	Bytes  int           // the number of bytes that CutWithin sends
+	Pace   time.Duration // the pause between two bytes for Drip
 }
 
-// Injected is a fault that is waiting for its requests.
+// Injected is the handle of an injected [Fault]. A test uses it to wait for the fault, and to end it.
 type Injected struct {
 	fault   Fault
 	faults  *faults
@@ -91,7 +90,7 @@ type Injected struct {
 	released   bool
 }
 
-// Inject adds a fault. Of several that fit a request the oldest hits it.
+// Inject activates a fault. If several faults would affect a request, only the oldest does.
 func (all *faults) Inject(f Fault) *Injected {
 	f.Nth = max(f.Nth, 1)
 	if f.Times == 0 {
@@ -104,19 +103,19 @@ func (all *faults) Inject(f Fault) *Injected {
 	return i
 }
 
-// Struck is closed when the first request has been hit; whether it has been
-// executed by then depends on the kind.
+// Struck returns a channel that is closed when the fault has matched its first request. The server may not
+// have executed that request yet.
 func (i *Injected) Struck() <-chan struct{} { return i.struck }
 
-// Hits is how many requests have been hit.
+// Hits returns the number of requests that the fault has affected.
 func (i *Injected) Hits() int {
 	i.faults.mu.Lock()
 	defer i.faults.mu.Unlock()
 	return i.hits
 }
 
-// Release lets the requests go on that a silence holds, and takes the fault
-// away.
+// Release ends the fault, and lets the requests and responses that it holds continue. It may be called more
+// than once.
 func (i *Injected) Release() {
 	i.faults.mu.Lock()
 	defer i.faults.mu.Unlock()
@@ -126,8 +125,8 @@ func (i *Injected) Release() {
 	}
 }
 
-// DelaySend injects Delayed for the next send to a topic. commit waits for that send, and
-// returns when the server has executed or refused it.
+// DelaySend injects a [Delayed] fault for the next send to a topic. taken is closed when that send arrives.
+// commit waits for it, releases it, and returns when the server has executed or refused it.
 func (all *faults) DelaySend(topic string) (taken <-chan struct{}, commit func()) {
 	i := all.Inject(Fault{Code: wiretest.SendMessages, Topic: topic, Kind: Delayed})
 	return i.struck, func() {

@@ -5,15 +5,15 @@ import (
 	"slices"
 )
 
-// segment is a piece of a log. Iggy's index of one has an entry for each of its
-// messages and is looked up by place: what is asked for is as many entries behind the
-// first as its offset is behind start.
+// segment models one segment file of Iggy 0.8. Its index has an entry for each message, and Iggy looks entries
+// up by position, not by offset: it expects offset N in the entry at position N - start. A torn write, which
+// leaves a message in the file without an entry, therefore breaks later reads.
 type segment struct {
 	start   uint64
 	entries int
-	bytes   uint64 // of its file
-	// behind says that the first message was torn: it has the offset start and no
-	// entry, so that every entry is that of the message behind the one that is meant.
+	bytes   uint64 // the size of its file
+	// behind means that the segment's first message was torn. That message has the offset start but no entry,
+	// so each lookup finds the message after the requested one.
 	behind bool
 }
 
@@ -21,8 +21,8 @@ func offsetIn(m []byte) uint64 { return binary.LittleEndian.Uint64(m[offsetAt:])
 
 func (p *partition) last() *segment { return &p.segments[len(p.segments)-1] }
 
-// take stores messages as one request does. A segment that was full before them ends
-// with them: Iggy looks before it writes.
+// take appends the messages of one request. Iggy checks a segment's size before it writes, so a segment that
+// is already full still gets these messages, and is closed after them.
 func (p *partition) take(messages [][]byte, now uint64, segmentSize uint64) {
 	full := p.last().bytes >= segmentSize
 	p.append(messages, now, randomID)
@@ -31,17 +31,18 @@ func (p *partition) take(messages [][]byte, now uint64, segmentSize uint64) {
 	}
 }
 
-// tear has a message in the log that the index does not know.
+// tear adds a message to the log file without an index entry.
 func (p *partition) tear(m []byte) {
 	if s := p.last(); s.entries == 0 && !s.behind && !p.shifted {
 		s.behind = true
-		p.next++ // a start takes the file for one with a message
+		p.next++ // at startup, Iggy assumes that a non-empty file has a message
 	}
 	p.last().bytes += uint64(len(m))
 	p.pending = append(p.pending, m)
 }
 
-// untear has what is pending lie in front of the message that comes now.
+// untear records that the pending torn messages precede the next message, which gets the given offset. It also
+// decides with which status, if any, a poll of that offset fails.
 func (p *partition) untear(offset uint64) {
 	if p.pending == nil {
 		return
@@ -56,9 +57,9 @@ func (p *partition) untear(offset uint64) {
 	p.torn[offset], p.pending = t, nil
 }
 
-// read returns at most count messages from an offset on, as Iggy finds them, and by
-// their places the bytes that precede some of them; or the status of one that it
-// refuses.
+// read returns at most count messages from an offset on, as Iggy would find them. torn maps a position in
+// found to the torn bytes that precede that message. If Iggy would refuse the poll, read returns only a
+// status.
 func (p *partition) read(from uint64, count uint32) (found [][]byte, torn map[int][][]byte, status uint32) {
 	from = max(from, p.first)
 	if p.shifted {
@@ -68,7 +69,7 @@ func (p *partition) read(from uint64, count uint32) (found [][]byte, torn map[in
 		return nil, nil, status
 	}
 	torn = map[int][][]byte{}
-	place := 0 // of the first message of the segment
+	place := 0 // the index in p.messages of the segment's first message
 	for i := range p.segments {
 		s := &p.segments[i]
 		if i+1 < len(p.segments) && p.segments[i+1].start <= from {
@@ -98,8 +99,8 @@ func (p *partition) read(from uint64, count uint32) (found [][]byte, torn map[in
 	return found, torn, 0
 }
 
-// before adds the bytes that precede messages, of which the first is at a place in
-// the answer, and returns the status of one that is refused for them.
+// before adds to torn the torn bytes that precede any of the messages. at is the position of the first message
+// in the response. If such bytes make Iggy refuse the poll, it returns that status, and otherwise 0.
 func (p *partition) before(torn map[int][][]byte, at int, messages [][]byte) uint32 {
 	for i, m := range messages {
 		t, ok := p.torn[offsetIn(m)]

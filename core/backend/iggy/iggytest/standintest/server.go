@@ -11,17 +11,17 @@ import (
 	"github.com/iggykafka/gateway/internal/util/network"
 )
 
-// Options say how a server is.
+// Options configures a fake server.
 type Options struct {
 	// Username and Password are those of the root user.
 	Username, Password string
-	// TLS has the server speak TLS when it is set.
+	// TLS, if not nil, makes the server accept only TLS connections.
 	TLS *tls.Config
-	// SegmentSize is the least size of a topic that has one, in bytes; 0 is
-	// Iggy's default of 1 GiB.
+	// SegmentSize is the size of a segment in bytes, which is also the lowest size limit that a topic may
+	// have. 0 means Iggy's default of 1 GiB.
 	SegmentSize uint64
-	// LoseOnKill is how many messages each partition loses when the server is
-	// killed, as a server does that does not save every message.
+	// LoseOnKill is the number of messages that each partition loses from its end when the server is killed.
+	// It imitates a server that buffers messages before it saves them.
 	LoseOnKill int
 	// Build is the server to imitate. Server 0.9 ignores SegmentSize, which is a topic
 	// option there.
@@ -41,27 +41,27 @@ type Options struct {
 	// ReadErrors makes server 0.10 refuse a poll that starts at a corrupt batch, with status
 	// 4011. Otherwise that poll is empty.
 	ReadErrors bool
-	// Network replaces the operating system's.
+	// Network, if not nil, replaces the operating system's network, for example with a simulated one.
 	Network network.Network
 }
 
 const defaultSegmentSize = 1 << 30
 
-// Server is a stand-in. Its methods are safe for concurrent use.
+// Server is a fake Iggy server that runs inside the test's process. Its methods are safe for concurrent use.
 type Server struct {
 	options  Options
 	port     porttest.Reservation
 	handlers map[uint32]handler
 
-	// lives is held while the server starts or ends.
+	// lives serializes Start, Stop and Kill.
 	lives sync.Mutex
 
 	// mu also guards the parts below, except the faults, so that each request is atomic. Their
 	// exported methods take it, and the others need it.
 	mu     sync.Mutex
-	starts uint32        // lives that have begun
-	life   *life         // nil while it does not run
-	gate   chan struct{} // not nil while it is paused; closed when it goes on
+	starts uint32        // how often the server has been started
+	life   *life         // the current run, or nil while the server is stopped
+	gate   chan struct{} // not nil while the server is paused; closed when it resumes
 
 	*disk
 	*sessions
@@ -76,7 +76,8 @@ type Server struct {
 	changes  *changes
 }
 
-// New returns a server that does not run yet. Close ends it.
+// New reserves a port, and returns a server that is not running yet. Call [Server.Start] to run it, and
+// [Server.Close] to free the port.
 func New(o Options) (*Server, error) {
 	if o.SegmentSize == 0 {
 		o.SegmentSize = defaultSegmentSize
@@ -108,10 +109,11 @@ func New(o Options) (*Server, error) {
 	return s, nil
 }
 
-// Address is host:port, the same in every life.
+// Address returns the server's host:port, which stays the same across restarts.
 func (s *Server) Address() string { return s.port.String() }
 
-// Start has the server accept connections, over the state that it had.
+// Start makes the server accept connections. After Stop or Kill, it continues with the data that survived. It
+// fails if the server is already running.
 func (s *Server) Start() error {
 	s.lives.Lock()
 	defer s.lives.Unlock()
@@ -146,8 +148,8 @@ func (s *Server) current() *life {
 	return s.life
 }
 
-// Kill ends the server where it stands: connections are cut, and what was not
-// executed never is. It returns when nothing of the server runs.
+// Kill simulates a crash. It closes all connections, drops the requests that have not been executed, and waits
+// for the server's goroutines.
 func (s *Server) Kill() {
 	s.lives.Lock()
 	defer s.lives.Unlock()
@@ -159,7 +161,8 @@ func (s *Server) Kill() {
 	s.disk.ended(true)
 }
 
-// Stop ends the server in order: clients are told that they are disconnected.
+// Stop shuts the server down gracefully, so no data is lost. Server 0.8 first tells its clients that they are
+// disconnected.
 func (s *Server) Stop() {
 	s.lives.Lock()
 	defer s.lives.Unlock()
@@ -173,13 +176,14 @@ func (s *Server) Stop() {
 	s.disk.ended(false)
 }
 
-// Close ends the server for good.
+// Close kills the server and frees its port. The server must not be started again.
 func (s *Server) Close() {
 	s.Kill()
 	s.port.Release()
 }
 
-// end ends the life that runs, if any, and waits for its goroutines.
+// end ends the current run, waits for its goroutines and returns it. It returns nil if the server is not
+// running.
 func (s *Server) end() *life {
 	s.mu.Lock()
 	l := s.life
@@ -192,8 +196,8 @@ func (s *Server) end() *life {
 	return l
 }
 
-// Pause stops the server where it stands: connections stay open and silent, and
-// new ones are taken by the kernel. Nothing is executed after it has returned.
+// Pause freezes the server, as SIGSTOP does. Clients can still connect and their connections stay open, but no
+// request is executed until [Server.Resume].
 func (s *Server) Pause() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -206,7 +210,7 @@ func (s *Server) pause() {
 	}
 }
 
-// Resume lets a paused server go on.
+// Resume lets a paused server continue.
 func (s *Server) Resume() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -220,7 +224,7 @@ func (s *Server) open() {
 	}
 }
 
-// awake waits while the server is paused, and says whether l still lives.
+// awake waits while the server is paused, and reports whether l is still the current run.
 func (s *Server) awake(l *life) bool {
 	if !s.lock(l) {
 		return false
@@ -229,8 +233,8 @@ func (s *Server) awake(l *life) bool {
 	return true
 }
 
-// lock takes mu when the server is not paused; false, without mu, when l is
-// over.
+// lock waits while the server is paused, and then locks mu. If the run l has ended, it returns false without
+// the lock.
 func (s *Server) lock(l *life) bool {
 	for {
 		s.mu.Lock()

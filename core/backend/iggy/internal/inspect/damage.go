@@ -12,12 +12,22 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/journal"
 )
 
-// addDamage adds the partitions of a topic in which a gateway has found records lost or unreadable.
-// It also adds those whose base is gone, which a gateway finds out only when it reads there.
+// This file lets doctor report the partitions in which Iggy has lost records, or cannot read them.
+//
+// Iggy reports neither. A gateway notices the damage while it serves a partition, and stores its finding in the
+// journal. doctor runs in another process and opens no partition, so it reads those findings: a loss, for which
+// the gateway refuses the whole partition, and holes, which are ranges of unreadable records.
+//
+// One loss may not be in the journal yet. A rewritten partition keeps its older records in a separate Iggy
+// topic, its base. If that topic is deleted, a gateway notices only when it next uses the base. So doctor also
+// compares the base that the journal names with those that Iggy lists.
+
+// addDamage adds the topic's partitions that have lost records to s.lost, and their holes to s.unreadable. It
+// leaves out the holes that an operator has accepted, and those whose offsets are not known yet.
 func (s *survey) addDamage(view journal.View, t topic, partitions uint32, bases func() ([]driver.TopicInfo, error)) {
 	for index := range int32(partitions) { // #nosec G115 -- Iggy allows 100,000
 		p := backend.Partition{Topic: t.id, Index: index}
-		// The gateway ignores corrupt values too.
+		// A journal value that cannot be decoded is ignored, as it is by the gateway.
 		if refused(view, p, bases) {
 			s.lost = append(s.lost, fmt.Sprintf("%s/%d", t.name, index))
 		}
@@ -30,7 +40,8 @@ func (s *survey) addDamage(view journal.View, t topic, partitions uint32, bases 
 	}
 }
 
-// refused reports whether the journal and the list of bases show a loss. Without the list, they do not.
+// refused reports whether a gateway would refuse to serve a partition because of a loss. bases lists the Iggy
+// topics that hold bases. If it fails, a missing base is not reported.
 func refused(view journal.View, p backend.Partition, bases func() ([]driver.TopicInfo, error)) bool {
 	lineage, _ := bounds.ReadLineage(view, p)
 	base, _ := metastore.LoadBase(view, p)
