@@ -86,6 +86,7 @@ func newPartition(env *shared, id backend.Partition, stats *topicStats) *Partiti
 	p.format = stats.kind.New(format.Deps{
 		Shared: env.formats, Bounds: b, Hidden: b.Hidden, History: b.History, Sizes: b.Sizes,
 		IggyLog: p.log, Scanner: p.scanner, Layout: caps.Layout, Memory: filterMemory, Stamps: t.term.Stamps(),
+		AheadRoom: env.Cache.AheadRoom,
 	})
 	p.bases = &base.Store{Partition: who, Server: env.Server, Listing: stats.bases, Memory: filterMemory}
 	if caps.StaleReads {

@@ -212,7 +212,7 @@ func (f *Batches) fetch(ctx context.Context, at, until int64, bytes float64) (dr
 	}
 	_, limit := f.marks.around(s, byOffset, until-1)
 	for from.Position < limit.Position {
-		count := RoundUp(wholeBatches(bytes, f.Sizes.Mean()), int64(limit.Position-from.Position))
+		count := RoundUp(f.batchesFor(bytes), int64(limit.Position-from.Position))
 		response, next, err := f.Scanner.Fetch(ctx, from.Position, limit.Position, int(min(max(count, 1), maxFetchMessages)))
 		if err != nil || next == from.Position {
 			return driver.Polled{}, at, err
@@ -231,12 +231,21 @@ func (f *Batches) fetch(ctx context.Context, at, until int64, bytes float64) (dr
 	return driver.Polled{}, limit.Offset, nil
 }
 
-// wholeBatches returns how many batches of a mean size fit into the given bytes. One that fits only
-// in part is left out: its reader could not take it, and the cache may drop it before the next read.
-// Both sizes are estimates, so one that nearly fits counts.
-func wholeBatches(bytes, meanSize float64) int64 {
-	const tolerance = 0.125
-	return int64(bytes/meanSize + tolerance)
+// batchesFor returns how many batches to poll for a reader that has room for the given bytes.
+//
+// The reader cannot take a batch that fits only in part. While the cache has room, that batch is
+// polled all the same, which saves the next read a round trip. With many partitions the cache would
+// drop it before then, and every batch would be polled twice.
+func (f *Batches) batchesFor(bytes float64) int64 {
+	const (
+		tolerance = 0.125 // both sizes are estimates, so a batch that nearly fits counts
+		spare     = 8     // other partitions are polled at the same time
+	)
+	mean := f.Sizes.Mean()
+	if float64(f.AheadRoom()) >= bytes+spare*mean {
+		return int64(math.Ceil(bytes / mean))
+	}
+	return int64(bytes/mean + tolerance)
 }
 
 // keepBefore drops the batches from an offset on, and notes where the next reader will continue:

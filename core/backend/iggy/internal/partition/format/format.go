@@ -160,6 +160,8 @@ type Deps struct {
 	Scanner *stored.Scanner
 	Layout  driver.Layout
 	Memory  FilterMemory
+	// AheadRoom is batchcache.Cache.AheadRoom.
+	AheadRoom func() int64
 	// Stamps is true if messages carry their writer's epoch.
 	Stamps bool
 }
