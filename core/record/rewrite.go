@@ -52,8 +52,8 @@ type Rewriter struct {
 // Rewrite calls edit for each record of b. If edit changes or removes any, Rewrite
 // returns a new batch, which is valid until the next call. Otherwise it returns nil.
 //
-// The new batch spans the same offsets, and has the same producer, sequence, leader epoch
-// and attributes. It is left uncompressed if that makes it smaller. Without records it is
+// Unless Shorten is set, the new batch spans the same offsets. It has the same producer, sequence, leader
+// epoch and attributes, but is left uncompressed if that makes it smaller. Without records it is
 // [AppendEmpty]. edit may replace the record's fields, but must not write to their bytes.
 //
 // The errors are ErrCorrupt for a wrong CRC, ErrInvalid for undecodable records,

@@ -9,7 +9,7 @@
 // [github.com/iggykafka/gateway/security/plain].
 //
 // Do not reject a client whose credentials you cannot check, because Kafka clients do not retry after an
-// authentication failure. Return an [Unavailable] with the user instead, or any error that matches
+// authentication failure. Return an [*Unavailable] with the user instead, or any error that matches
 // [ErrUnavailable].
 //
 // The rest of this package is a connection's state machine for the first authentication and for
@@ -36,6 +36,6 @@
 //   - For those other names, from all addresses with three recent failures or throttled handshakes: 256.
 //
 // A correct client waits only if one of its own limits is used up. Exchanges in progress and re-authentications
-// go first, and in the last one so do addresses that use at most 32 slots. Once the oldest attempt has waited 8
-// s, the newest is served first, so that some get through.
+// go first. In the limit of 256 slots, so do addresses that use at most 32. Once the oldest attempt has waited
+// 8 s, the newest is served first, so that some get through.
 package sasl

@@ -18,8 +18,8 @@ var (
 	ClusterDenied = Refuse(kerr.ClusterAuthorizationFailed, "Cluster authorization failed.")
 )
 
-// AllowedCluster asks for an operation on the cluster, for the keys that Kafka's
-// controller answers: a refusal names the permission that is needed.
+// AllowedCluster returns the zero Fault if the caller may perform op on the cluster. Otherwise it returns
+// CLUSTER_AUTHORIZATION_FAILED with a message that names op, as the APIs of Kafka's controller do.
 func AllowedCluster(ctx context.Context, call handler.Call, op kmsg.ACLOperation) Fault {
 	if call.AllowedCluster(ctx, op) {
 		return Fault{}
