@@ -43,7 +43,7 @@ func (s Setup) readiness(ctx context.Context) string {
 }
 
 // withoutListener returns a finding if the gateway on this machine runs, but has no Kafka listener.
-// On Iggy, that is so while it stands by, and while it waits for the server.
+// On Iggy, that is so while it stands by, waits for the server, or cannot join the controller.
 func (s Setup) withoutListener(ctx context.Context) (_ Finding, ok bool) {
 	if len(s.Bootstrap) > 0 || !s.Standby && s.Storage != "iggy" {
 		return Finding{}, false
@@ -53,8 +53,12 @@ func (s Setup) withoutListener(ctx context.Context) (_ Finding, ok bool) {
 		return standingBy, true
 	}
 	reasons, unready := strings.CutPrefix(lines, "not ready\nlistener: ")
-	return found("reachable", Fail, "the gateway is running, but refuses Kafka connections: "+strings.ReplaceAll(strings.TrimSpace(reasons), "\n", "; "),
-		"see the iggy check and the gateway's log; a gateway that waits for Iggy continues by itself"), unready
+	remedy := "see the iggy check and the gateway's log; a gateway that waits for Iggy continues by itself"
+	if strings.Contains(reasons, "\nstore: excluded") { // it reaches Iggy, and waiting does not help
+		remedy = "check the network from here to the controller; if all other gateways are excluded too, stop the controller, so that one of them takes over"
+	}
+	text := "the gateway is running, but refuses Kafka connections: " + strings.ReplaceAll(strings.TrimSpace(reasons), "\n", "; ")
+	return found("reachable", Fail, text, remedy), unready
 }
 
 // standingBy is reported instead of the client checks if this gateway is a standby.
