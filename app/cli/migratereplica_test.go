@@ -31,7 +31,7 @@ func TestMigrateAdoptAndDiscard(t *testing.T) {
 	step(run, "2 mirrors", "")
 	step("adopt", "^$", "migrate adopt needs the name of a user")
 	step("adopt a*", "^adopted +alice\n$", "")
-	step("discard old", "^$", "no run has seen that the source has deleted old")
+	step("discard old", "^$", "no run has seen that the source has deleted old; if that has just happened, try again")
 	source.Delete(t, "old")
 	step(run, "1 mirror", "")
 	step("discard old old --json", `"action": ?"discarded",\s*"names": ?\[\s*"old"\s*\]`, "")

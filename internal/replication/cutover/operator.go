@@ -82,7 +82,7 @@ func Discard(ctx context.Context, p *pair.Pair, topics []string) (discarded []st
 		case d.Effective[mirror.SourceConfig] == "":
 			return nil, fmt.Errorf("%s has been promoted, and may have new records; topics delete deletes it", name)
 		case !slices.Contains(p.State().SourceSummary.DeletedTopics, name):
-			return nil, fmt.Errorf("no run has seen that the source has deleted %s", name)
+			return nil, fmt.Errorf("no run has seen that the source has deleted %s; if that has just happened, try again in a few seconds", name)
 		}
 	}
 	for _, name := range topics {
