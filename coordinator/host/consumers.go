@@ -127,7 +127,7 @@ func (c *Host) lockForHeartbeat(h *consumer.Heartbeat) (*entry, *consumer.Group,
 	} else if e == nil {
 		var reached limit
 		if e, reached = c.lockOrCreateGroup(id); e == nil {
-			return nil, nil, consumerRefusal(machine.Refuse(coordinator.CoordinatorNotAvailable, string(reached)))
+			return nil, nil, consumerRefusal(machine.Refuse(coordinator.CoordinatorNotAvailable, "%s", reached))
 		}
 	}
 	// The ID may belong to a share or streams group. Apply that group's timeouts first: if all its

@@ -171,7 +171,7 @@ func attemptHeartbeat[M machine.Machine](
 	} else if e == nil {
 		var reached limit
 		if e, reached = c.lockOrCreateGroup(id); e == nil {
-			return machine.Refuse(coordinator.CoordinatorNotAvailable, string(reached)), nil
+			return machine.Refuse(coordinator.CoordinatorNotAvailable, "%s", reached), nil
 		}
 	}
 	defer e.mu.Unlock()
