@@ -22,19 +22,19 @@ func (m leaseMemory) Buffer(ctx context.Context, n int) ([]byte, error) {
 	return make([]byte, n), m.Reserve(ctx, int64(n))
 }
 
-// requests filter batches of one topic within one budget.
-type requests struct {
+// budgetedRequests filter batches of one topic within one budget.
+type budgetedRequests struct {
 	t             *testing.T
 	budget        *guard.Budget
 	responseBytes int // of each fetch
 }
 
-func newRequests(t *testing.T) requests {
-	return requests{t, guard.NewBudget(64<<20, 0, time.Second), 1 << 20}
+func newRequests(t *testing.T) budgetedRequests {
+	return budgetedRequests{t, guard.NewBudget(64<<20, 0, time.Second), 1 << 20}
 }
 
 // edit changes a batch of records of 500 bytes, and calls atLast for its last. It reports whether the turn continues.
-func (r requests) edit(produced bool, records int32, atLast func()) bool {
+func (r budgetedRequests) edit(produced bool, records int32, atLast func()) bool {
 	var build record.Builder
 	build.Begin(nil, record.Start{Codec: record.LZ4})
 	for i := range records {
