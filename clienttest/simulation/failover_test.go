@@ -220,7 +220,9 @@ func TestShortSilenceMovesNothing(t *testing.T) {
 }
 
 // The controller gives the member up, although it still reaches Iggy and its clients. Only on a
-// cluster, which cannot show that, does it take the member for dead.
+// cluster, which cannot show that, does it take the member for dead. On a single server, the member
+// reads its revocation in the journal, and leaves. A cluster's reads may be stale, so there only the
+// end of its grace stops the member.
 func TestRevokedMemberStopsBeforeItsPartitionsMove(t *testing.T) {
 	for _, spec := range []sim.Spec{threeActive, onCluster} {
 		withFailover(t, spec, func(f failover) {
@@ -236,7 +238,7 @@ func TestRevokedMemberStopsBeforeItsPartitionsMove(t *testing.T) {
 				require.Less(f.t, time.Since(began), map[bool]time.Duration{true: afterCrash, false: afterSilence}[spec.Cluster])
 				time.Sleep(time.Millisecond)
 			}
-			require.NotNil(f.t, member.Backend(), "it does not know yet")
+			require.Equal(f.t, spec.Cluster, member.Backend() != nil, "whether it still serves clients")
 			require.Zero(f.t, f.acknowledges(member))
 		})
 	}
