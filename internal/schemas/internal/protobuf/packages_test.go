@@ -12,7 +12,7 @@ func FuzzEscapeSource(f *testing.F) {
 	f.Add(`package "a-b"; package /* c */ -; option (a-b.c).d = "a-b.c`)
 	f.Fuzz(func(t *testing.T, text string) {
 		if strings.Contains(text, escapeMark[1:]) {
-			t.Skip()
+			t.Skip("a text that holds the escape mark cannot be told from an escaped one")
 		}
 		escaped := escapeSource(text)
 		require.Equal(t, text, restore(escaped))

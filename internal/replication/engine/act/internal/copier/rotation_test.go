@@ -146,7 +146,7 @@ func TestEveryPartitionGetsItsTurn(t *testing.T) {
 	}
 }
 
-// Over a slow link, the pool divides the jobs anew after every round.
+// Over a slow link, the pool divides the jobs again after every round.
 func TestTurnsFollowJobsToOtherWorkers(t *testing.T) {
 	for seed := range uint64(200) {
 		random := rand.New(rand.NewPCG(seed, 0))
