@@ -15,7 +15,6 @@ import (
 	"github.com/iggykafka/gateway/app"
 	"github.com/iggykafka/gateway/coordinator"
 	"github.com/iggykafka/gateway/coordinator/coordinatortest"
-	"github.com/iggykafka/gateway/core/guard"
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/core/server"
 	"github.com/iggykafka/gateway/plugin"
@@ -64,7 +63,7 @@ func Example_addHandler() {
 		return &response{ErrorCode: kerr.DelegationTokenAuthDisabled.Code}, nil
 	}
 	tokens := plugin.New("tokens", handler.Out{
-		Handler: handler.New(1, 3, guard.SchemaOf(new(request)), handler.CloseConnection, describe),
+		Handler: handler.For(1, 3, handler.CloseConnection, describe),
 	})
 
 	client, stop := connect(inMemory(), gateway.Plugins(), tokens)

@@ -3,13 +3,12 @@
 //
 // # What a plugin needs
 //
-// A handler needs one function, [SchemaOf], which derives the schema from the request's type:
+// Most plugins need nothing from this package, because handler.For derives the schema from the request's type
+// with [SchemaOf]. For a request type that SchemaOf cannot describe, write the schema with [Body] and the
+// functions that return a [Field], and pass it to handler.New.
 //
-//	schema := guard.SchemaOf(new(kmsg.ListGroupsRequest))
-//	h := handler.New(0, 5, schema, handler.CloseConnection, list)
-//
-// [Body] and the functions that return a [Field] write a schema by hand instead. [Budget] and [Lease] are for
-// the gateway's server. A handler reserves memory with the Reserve method of handler.Call.
+// [Budget] and [Lease] are for the gateway's server. A handler reserves memory with the Reserve method of
+// handler.Call.
 //
 // # Why requests have a schema
 //

@@ -8,7 +8,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/iggykafka/gateway/core/guard"
 	"github.com/iggykafka/gateway/core/handler"
 )
 
@@ -22,7 +21,7 @@ func Example() {
 		}
 		return resp, nil
 	}
-	h := handler.New(0, 2, guard.SchemaOf(new(kmsg.DeleteGroupsRequest)), handler.CloseConnection, refuse)
+	h := handler.For(0, 2, handler.CloseConnection, refuse)
 	spec := h.Spec()
 	fmt.Printf("key %d, versions %d to %d\n", spec.Key, spec.Min, spec.Max)
 

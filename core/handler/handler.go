@@ -3,8 +3,8 @@
 //
 // # Registering a handler
 //
-// [New] turns a function into a handler. It takes the range of versions, the request's schema, and the
-// policy for a malformed request: [CloseConnection] or [InvalidRequest]. The API key comes from the
+// [For] turns a function into a handler. It takes the range of versions and the policy for a malformed
+// request: [CloseConnection] or [InvalidRequest]. The API key and the request's schema come from the
 // function's request type. A plugin's constructor returns the handler in an [Out] to add an API, or in a
 // [Replacement] to take the place of the standard handler:
 //
@@ -14,8 +14,7 @@
 //		list := func(ctx context.Context, call handler.Call, req *kmsg.ListGroupsRequest) (*kmsg.ListGroupsResponse, error) {
 //			...
 //		}
-//		schema := guard.SchemaOf(new(kmsg.ListGroupsRequest))
-//		return handler.Replacement{Handler: handler.New(0, 5, schema, handler.CloseConnection, list)}
+//		return handler.Replacement{Handler: handler.For(0, 5, handler.CloseConnection, list)}
 //	}
 //
 // fx supplies the constructor's parameters, such as a coordinator.Coordinator, a backend.Backend or a
@@ -82,7 +81,7 @@ import (
 	"github.com/iggykafka/gateway/core/security"
 )
 
-// Handler handles the requests of one API. Use [New] to create one from a typed function.
+// Handler handles the requests of one API. Use [For] to create one from a typed function.
 // The only reason to implement the interface directly is to write a wrapper that embeds
 // another Handler.
 type Handler interface {

@@ -20,7 +20,7 @@ type Req[T any, R kmsg.Response] interface {
 	RequestWith(context.Context, kmsg.Requestor) (R, error)
 }
 
-// Option modifies the [Spec] of a handler that [New] creates.
+// Option modifies the [Spec] of a handler that [For] or [New] creates.
 type Option func(*Spec)
 
 // AdvertiseFrom sets the lowest version that ApiVersions advertises; see
@@ -95,15 +95,27 @@ func Outermost[Q kmsg.Request](around func(context.Context, Call, Q, Handler) (k
 // Unmetered exempts the API from quotas, as Kafka does for authentication requests.
 func Unmetered() Option { return func(s *Spec) { s.Unmetered = true } }
 
-// New creates a [Handler] from a typed function. The API key comes from the request type,
-// and all type arguments are inferred:
+// For creates a [Handler] from a typed function. The API key and the request schema come from
+// the function's request type, and all type arguments are inferred:
 //
-//	handler.New(0, 6, shape, handler.CloseConnection, d.describe)
+//	handler.For(0, 6, handler.CloseConnection, d.describe)
 //
-// fn handles the versions from min to max, inclusive. shape is the schema of their request
-// bodies, and bad is the policy for malformed ones. New does not validate its arguments.
-// The dispatcher validates all handlers together at startup and reports every error at
-// once.
+// fn handles the versions from min to max, inclusive, and bad is the policy for a malformed
+// request. The request type is one of kmsg's, or a plugin's own that follows the rules of
+// [guard.SchemaOf]. For does not validate its arguments. The dispatcher validates all handlers
+// together at startup and reports every error at once.
+func For[T any, R kmsg.Response, P Req[T, R]](
+	min, max int16, bad Policy,
+	fn func(context.Context, Call, P) (R, error), opts ...Option,
+) Handler {
+	return New(min, max, guard.SchemaOf(P(new(T))), bad, fn, opts...)
+}
+
+// New is like [For], but for a request that needs a schema of its own, because [guard.SchemaOf]
+// cannot derive one from its type. Every other handler should use For.
+//
+// shape is the schema of the request body in the versions from min to max; see [guard.Body]. The
+// gateway does not check that it matches the request type, so call handlertest.Conform in a test.
 func New[T any, R kmsg.Response, P Req[T, R]](
 	min, max int16, shape guard.Schema, bad Policy,
 	fn func(context.Context, Call, P) (R, error), opts ...Option,

@@ -14,7 +14,6 @@ import (
 	"github.com/iggykafka/gateway"
 	"github.com/iggykafka/gateway/app"
 	"github.com/iggykafka/gateway/coordinator"
-	"github.com/iggykafka/gateway/core/guard"
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/plugin"
 )
@@ -22,13 +21,12 @@ import (
 func main() { app.Main(gateway.Plugins(), plugin.New("listgroups", replace)) }
 
 func replace(groups coordinator.Coordinator) handler.Replacement {
-	schema := guard.SchemaOf(new(kmsg.ListGroupsRequest))
 	malformed := handler.InvalidRequest(func(r *kmsg.ListGroupsResponse, code int16) { r.ErrorCode = code })
 	list := func(ctx context.Context, call handler.Call, req *kmsg.ListGroupsRequest) (*kmsg.ListGroupsResponse, error) {
 		found := groups.List(ctx, coordinator.Filter{States: req.StatesFilter, Types: req.TypesFilter})
 		return respond(ctx, call, found) // authorizes each group, and reserves the response's memory
 	}
-	return handler.Replacement{Handler: handler.New(0, 5, schema, malformed, list, checks)}
+	return handler.Replacement{Handler: handler.For(0, 5, malformed, list, checks)}
 }
 
 // checks only declares what respond checks, for "kafka-gateway apis --acl" and handlertest.Scenarios. The

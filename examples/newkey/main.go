@@ -11,7 +11,6 @@ import (
 
 	"github.com/iggykafka/gateway"
 	"github.com/iggykafka/gateway/app"
-	"github.com/iggykafka/gateway/core/guard"
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/plugin"
 )
@@ -19,9 +18,8 @@ import (
 func main() { app.Main(gateway.Plugins(), tokens) }
 
 var tokens = plugin.New("tokens", func() handler.Out {
-	schema := guard.SchemaOf(new(kmsg.DescribeDelegationTokenRequest))
 	malformed := handler.InvalidRequest(func(r *kmsg.DescribeDelegationTokenResponse, code int16) { r.ErrorCode = code })
-	return handler.Out{Handler: handler.New(1, 3, schema, malformed, describe)}
+	return handler.Out{Handler: handler.For(1, 3, malformed, describe)}
 })
 
 func describe(context.Context, handler.Call, *kmsg.DescribeDelegationTokenRequest) (*kmsg.DescribeDelegationTokenResponse, error) {

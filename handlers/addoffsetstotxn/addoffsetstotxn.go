@@ -11,7 +11,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/iggykafka/gateway/coordinator/transaction"
-	"github.com/iggykafka/gateway/core/guard"
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/internal/groups/groupapi"
 	"github.com/iggykafka/gateway/internal/requests/storewait"
@@ -28,7 +27,7 @@ var badRequest = handler.InvalidRequest(func(r *kmsg.AddOffsetsToTxnResponse, co
 
 // New returns the handler. With a nil coordinator, the API is not advertised.
 func New(txns transaction.Coordinator) handler.Handler {
-	return handler.New(0, 4, guard.SchemaOf(new(kmsg.AddOffsetsToTxnRequest)), badRequest, adder{txns}.add, handler.RunsOn(handler.Coordinator),
+	return handler.For(0, 4, badRequest, adder{txns}.add, handler.RunsOn(handler.Coordinator),
 		handler.HiddenIf(txns == nil), handler.Authorizes(txnapi.IDCheck, groupapi.MemberCheck))
 }
 

@@ -15,7 +15,6 @@ import (
 	"github.com/iggykafka/gateway/coordinator/transaction"
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/errcode"
-	"github.com/iggykafka/gateway/core/guard"
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/core/topicadmin"
 	"github.com/iggykafka/gateway/internal/requests/storewait"
@@ -41,7 +40,7 @@ func New(txns transaction.Coordinator, topics backend.Topics) handler.Handler {
 	id, topic, cluster := txnapi.IDCheck, topicadmin.TopicCheck(kmsg.ACLOperationWrite), topicadmin.ClusterCheck(kmsg.ACLOperationClusterAction)
 	// These values only document the authorization checks. When names the versions that make each.
 	id.When, topic.When, cluster.When = "v0–3", "v0–3", "v4+"
-	return handler.New(0, 5, guard.SchemaOf(new(kmsg.AddPartitionsToTxnRequest)), handler.CloseConnection, adder{txns, topics}.handle,
+	return handler.For(0, 5, handler.CloseConnection, adder{txns, topics}.handle,
 		handler.RunsOn(handler.Coordinator), handler.FailsWith(fail),
 		handler.HiddenIf(txns == nil), handler.Authorizes(id, topic, cluster))
 }

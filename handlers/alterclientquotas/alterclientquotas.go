@@ -17,7 +17,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/iggykafka/gateway/core/errcode"
-	"github.com/iggykafka/gateway/core/guard"
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/core/security"
 	"github.com/iggykafka/gateway/core/topicadmin"
@@ -26,7 +25,7 @@ import (
 // New returns the handler. If quotas is nil, the API is not advertised and every change is
 // rejected. A malformed request closes the connection, because error codes are per entity.
 func New(quotas security.QuotaList) handler.Handler {
-	return handler.New(0, 1, guard.SchemaOf(new(kmsg.AlterClientQuotasRequest)), handler.CloseConnection, alterer{quotas}.alter,
+	return handler.For(0, 1, handler.CloseConnection, alterer{quotas}.alter,
 		handler.RunsOn(handler.Controller),
 		handler.Authorizes(topicadmin.ClusterCheck(kmsg.ACLOperationAlterConfigs)), handler.HiddenIf(quotas == nil))
 }

@@ -11,7 +11,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/iggykafka/gateway/core/backend"
-	"github.com/iggykafka/gateway/core/guard"
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/core/settings"
 	"github.com/iggykafka/gateway/core/topicadmin"
@@ -31,7 +30,7 @@ type Params struct {
 // NewHandler returns the handler.
 func NewHandler(p Params) handler.Handler {
 	a := topicadmin.Alterer{Topics: p.Topics, Catalog: p.Catalog, Node: p.Node.ID, Stored: p.Stored, Replace: true}
-	return handler.New(0, 2, guard.SchemaOf(new(kmsg.AlterConfigsRequest)), handler.CloseConnection, server{a}.alter, handler.RunsOn(handler.Controller),
+	return handler.For(0, 2, handler.CloseConnection, server{a}.alter, handler.RunsOn(handler.Controller),
 		handler.Authorizes(topicadmin.ConfigChecks(kmsg.ACLOperationAlterConfigs)...))
 }
 

@@ -19,7 +19,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/iggykafka/gateway/core/backend"
-	"github.com/iggykafka/gateway/core/guard"
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/core/settings"
 	"github.com/iggykafka/gateway/core/topicadmin"
@@ -35,7 +34,7 @@ var badRequest = handler.InvalidRequest(func(r *kmsg.AlterPartitionAssignmentsRe
 
 // New returns the handler.
 func New(topics backend.Topics, node *settings.Node) handler.Handler {
-	return handler.New(0, 1, guard.SchemaOf(new(kmsg.AlterPartitionAssignmentsRequest)), badRequest, mover{topics, node}.move,
+	return handler.For(0, 1, badRequest, mover{topics, node}.move,
 		handler.Authorizes(topicadmin.ClusterCheck(kmsg.ACLOperationAlter)))
 }
 

@@ -12,7 +12,6 @@ import (
 
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/errcode"
-	"github.com/iggykafka/gateway/core/guard"
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/core/topicadmin"
 	"github.com/iggykafka/gateway/internal/scaleout/topology"
@@ -27,7 +26,7 @@ type Store interface {
 
 // New returns the handler.
 func New(store Store) handler.Handler {
-	return handler.New(1, 2, guard.SchemaOf(new(kmsg.AlterReplicaLogDirsRequest)), handler.CloseConnection, mover{store, topology.LeadersOf(store)}.move,
+	return handler.For(1, 2, handler.CloseConnection, mover{store, topology.LeadersOf(store)}.move,
 		handler.Authorizes(topicadmin.ClusterCheck(kmsg.ACLOperationAlter)))
 }
 

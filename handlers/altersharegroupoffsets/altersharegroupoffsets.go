@@ -8,7 +8,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/iggykafka/gateway/core/backend"
-	"github.com/iggykafka/gateway/core/guard"
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/internal/groups/share/shareapi"
 	"github.com/iggykafka/gateway/internal/replication/mirror"
@@ -22,7 +21,7 @@ const entryMemory = 512
 func newHandler(offsets shareapi.Offsets) handler.Handler {
 	badRequest := handler.InvalidRequest(func(r *kmsg.AlterShareGroupOffsetsResponse, code int16) { r.ErrorCode = code })
 	// ChangeChecks declares the authorization checks: READ on the group and on each topic.
-	return handler.New(0, 0, guard.SchemaOf(new(kmsg.AlterShareGroupOffsetsRequest)), badRequest, alterer{offsets}.alter,
+	return handler.For(0, 0, badRequest, alterer{offsets}.alter,
 		handler.RunsOn(handler.Coordinator),
 		handler.HiddenIf(offsets.Service == nil), shareapi.ChangeChecks(kmsg.ACLOperationRead))
 }

@@ -14,7 +14,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/iggykafka/gateway/core/errcode"
-	"github.com/iggykafka/gateway/core/guard"
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/core/security"
 	"github.com/iggykafka/gateway/core/topicadmin"
@@ -23,7 +22,7 @@ import (
 // New returns the handler. If users is nil, the API is not advertised and every change is
 // rejected. A malformed request closes the connection, because error codes are per user.
 func New(users security.ScramCredentials) handler.Handler {
-	return handler.New(0, 0, guard.SchemaOf(new(kmsg.AlterUserSCRAMCredentialsRequest)), handler.CloseConnection, alterer{users}.alter,
+	return handler.For(0, 0, handler.CloseConnection, alterer{users}.alter,
 		handler.RunsOn(handler.Controller), handler.FailsWith(fail),
 		handler.Authorizes(topicadmin.ClusterCheck(kmsg.ACLOperationAlter)), handler.HiddenIf(users == nil))
 }

@@ -22,7 +22,6 @@ import (
 
 	"github.com/iggykafka/gateway/core/cluster"
 	"github.com/iggykafka/gateway/core/feature"
-	"github.com/iggykafka/gateway/core/guard"
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/internal/replication/mirror"
 )
@@ -43,7 +42,7 @@ type Params struct {
 // the gateway accepts imports. To build on that one, use handler.Replace.
 func NewHandler(p Params) handler.Handler {
 	badRequest := handler.InvalidRequest(func(r *kmsg.ApiVersionsResponse, code int16) { r.ErrorCode = code })
-	return handler.New(minVersion, maxVersion, guard.SchemaOf(new(kmsg.ApiVersionsRequest)), badRequest, server(p).apiVersions,
+	return handler.For(minVersion, maxVersion, badRequest, server(p).apiVersions,
 		handler.Unsupported(unsupported), handler.BeforeLogin(), handler.ClosesAfter(misdirected))
 }
 

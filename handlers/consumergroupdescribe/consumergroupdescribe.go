@@ -16,7 +16,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/iggykafka/gateway/coordinator"
-	"github.com/iggykafka/gateway/core/guard"
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/internal/groups/groupapi"
 	"github.com/iggykafka/gateway/internal/groups/groupview"
@@ -31,7 +30,7 @@ const (
 // New returns the handler. If groups is nil, the API is not advertised and every
 // group gets UNSUPPORTED_VERSION.
 func New(groups coordinator.ConsumerGroups) handler.Handler {
-	return handler.New(0, 1, guard.SchemaOf(new(kmsg.ConsumerGroupDescribeRequest)), handler.CloseConnection, describer{groups}.describe,
+	return handler.For(0, 1, handler.CloseConnection, describer{groups}.describe,
 		handler.RunsOn(handler.Coordinator),
 		// DescribeChecks declares the authorization checks. The string is for the documentation.
 		groupapi.DescribeChecks("each assigned topic"), handler.HiddenIf(groups == nil))

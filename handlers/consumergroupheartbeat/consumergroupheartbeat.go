@@ -15,7 +15,6 @@ import (
 
 	"github.com/iggykafka/gateway/coordinator"
 	"github.com/iggykafka/gateway/core/backend"
-	"github.com/iggykafka/gateway/core/guard"
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/internal/groups/groupapi"
 )
@@ -41,7 +40,7 @@ type Topics interface {
 // request gets UNSUPPORTED_VERSION.
 func New(groups coordinator.ConsumerGroups, topics Topics) handler.Handler {
 	h := heartbeater{groups: groups, catalogs: groupapi.NewCatalogs(topics), patterns: newPatterns()}
-	return handler.New(0, 1, guard.SchemaOf(new(kmsg.ConsumerGroupHeartbeatRequest)), badRequest, h.heartbeat, handler.RunsOn(handler.Coordinator),
+	return handler.For(0, 1, badRequest, h.heartbeat, handler.RunsOn(handler.Coordinator),
 		handler.Authorizes(checks...), handler.HiddenIf(groups == nil))
 }
 

@@ -12,7 +12,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/iggykafka/gateway/core/errcode"
-	"github.com/iggykafka/gateway/core/guard"
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/core/security"
 	"github.com/iggykafka/gateway/core/topicadmin"
@@ -22,7 +21,7 @@ import (
 // ACLs. A malformed request closes the connection, because no version has a top-level error
 // code.
 func New(acls security.ACLs) handler.Handler {
-	return handler.New(1, 3, guard.SchemaOf(new(kmsg.CreateACLsRequest)), handler.CloseConnection, creator{acls}.create,
+	return handler.For(1, 3, handler.CloseConnection, creator{acls}.create,
 		handler.RunsOn(handler.Controller),
 		handler.Authorizes(topicadmin.ClusterCheck(kmsg.ACLOperationAlter)))
 }

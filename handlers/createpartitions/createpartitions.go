@@ -17,7 +17,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/iggykafka/gateway/core/backend"
-	"github.com/iggykafka/gateway/core/guard"
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/core/settings"
 	"github.com/iggykafka/gateway/core/topicadmin"
@@ -27,7 +26,7 @@ import (
 
 // New returns the handler.
 func New(topics backend.Topics, node *settings.Node, cfg settings.Topics) handler.Handler {
-	return handler.New(0, 3, guard.SchemaOf(new(kmsg.CreatePartitionsRequest)), handler.CloseConnection, creator{topics, node, cfg}.create,
+	return handler.For(0, 3, handler.CloseConnection, creator{topics, node, cfg}.create,
 		handler.RunsOn(handler.Controller),
 		handler.Authorizes(aclCheck))
 }

@@ -19,7 +19,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/iggykafka/gateway/core/backend"
-	"github.com/iggykafka/gateway/core/guard"
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/core/settings"
 	"github.com/iggykafka/gateway/core/topicadmin"
@@ -30,7 +29,7 @@ import (
 
 // New returns the handler.
 func New(topics backend.Topics, catalog *topicconfig.Catalog, node *settings.Node, cfg settings.Topics) handler.Handler {
-	return handler.New(2, 7, guard.SchemaOf(new(kmsg.CreateTopicsRequest)), handler.CloseConnection, creator{topics, catalog, node, cfg}.create,
+	return handler.For(2, 7, handler.CloseConnection, creator{topics, catalog, node, cfg}.create,
 		handler.RunsOn(handler.Controller),
 		handler.Authorizes(checks...))
 }

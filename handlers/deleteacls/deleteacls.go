@@ -14,7 +14,6 @@ import (
 
 	"github.com/iggykafka/gateway/core/encoded"
 	"github.com/iggykafka/gateway/core/errcode"
-	"github.com/iggykafka/gateway/core/guard"
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/core/security"
 	"github.com/iggykafka/gateway/core/topicadmin"
@@ -24,7 +23,7 @@ import (
 // ACLs. A malformed request closes the connection, because no version has a top-level error
 // code.
 func New(acls security.ACLs) handler.Handler {
-	return handler.New(1, 3, guard.SchemaOf(new(kmsg.DeleteACLsRequest)), handler.CloseConnection, deleter{acls}.delete,
+	return handler.For(1, 3, handler.CloseConnection, deleter{acls}.delete,
 		handler.RunsOn(handler.Controller),
 		handler.Authorizes(topicadmin.ClusterCheck(kmsg.ACLOperationAlter)))
 }

@@ -16,7 +16,6 @@ import (
 	"github.com/iggykafka/gateway/coordinator/transaction"
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/errcode"
-	"github.com/iggykafka/gateway/core/guard"
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/internal/transactions/txnapi"
 	"github.com/iggykafka/gateway/internal/util/lists"
@@ -52,7 +51,7 @@ func New(groups coordinator.Remover, offsets backend.Offsets) handler.Handler {
 }
 
 func (d deleter) handler() handler.Handler {
-	return handler.New(0, 3, guard.SchemaOf(new(kmsg.DeleteGroupsRequest)), handler.CloseConnection, d.delete,
+	return handler.For(0, 3, handler.CloseConnection, d.delete,
 		handler.RunsOn(handler.Coordinator), handler.Authorizes(check))
 }
 

@@ -14,7 +14,6 @@ import (
 
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/errcode"
-	"github.com/iggykafka/gateway/core/guard"
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/core/topicadmin"
 	"github.com/iggykafka/gateway/internal/scaleout/topology"
@@ -30,7 +29,7 @@ type Store interface {
 
 // New returns the handler.
 func New(store Store) handler.Handler {
-	return handler.New(0, 2, guard.SchemaOf(new(kmsg.DeleteRecordsRequest)), handler.CloseConnection, deleter{store, topology.LeadersOf(store)}.delete,
+	return handler.For(0, 2, handler.CloseConnection, deleter{store, topology.LeadersOf(store)}.delete,
 		handler.Authorizes(topicadmin.TopicCheck(kmsg.ACLOperationDelete)))
 }
 

@@ -8,7 +8,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/iggykafka/gateway/core/guard"
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/core/security"
 	"github.com/iggykafka/gateway/internal/groups/share/shareapi"
@@ -23,7 +22,7 @@ var errNoOffsets = security.Refuse(kerr.UnknownTopicOrPartition, "the group has 
 func newHandler(offsets shareapi.Offsets) handler.Handler {
 	badRequest := handler.InvalidRequest(func(r *kmsg.DeleteShareGroupOffsetsResponse, code int16) { r.ErrorCode = code })
 	// ChangeChecks declares the authorization checks: DELETE on the group, and READ on each topic.
-	return handler.New(0, 0, guard.SchemaOf(new(kmsg.DeleteShareGroupOffsetsRequest)), badRequest, deleter{offsets}.delete,
+	return handler.For(0, 0, badRequest, deleter{offsets}.delete,
 		handler.RunsOn(handler.Coordinator),
 		handler.HiddenIf(offsets.Service == nil), shareapi.ChangeChecks(kmsg.ACLOperationDelete))
 }

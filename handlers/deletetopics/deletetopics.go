@@ -17,7 +17,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/iggykafka/gateway/core/backend"
-	"github.com/iggykafka/gateway/core/guard"
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/core/settings"
 	"github.com/iggykafka/gateway/core/topicadmin"
@@ -27,7 +26,7 @@ import (
 // New returns the handler.
 func New(topics backend.Topics, cfg settings.Topics) handler.Handler {
 	kept, _ := backend.As[backend.KeptTopics](topics)
-	return handler.New(1, 6, guard.SchemaOf(new(kmsg.DeleteTopicsRequest)), handler.CloseConnection, deleter{topics, kept, cfg.DeleteEnable}.delete,
+	return handler.For(1, 6, handler.CloseConnection, deleter{topics, kept, cfg.DeleteEnable}.delete,
 		handler.RunsOn(handler.Controller),
 		handler.Authorizes(checks...))
 }

@@ -13,7 +13,6 @@ import (
 
 	"github.com/iggykafka/gateway/core/encoded"
 	"github.com/iggykafka/gateway/core/errcode"
-	"github.com/iggykafka/gateway/core/guard"
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/core/security"
 	"github.com/iggykafka/gateway/core/topicadmin"
@@ -26,7 +25,7 @@ var badRequest = handler.InvalidRequest(func(r *kmsg.DescribeACLsResponse, code 
 
 // New returns the handler. acls is nil if there is no authorizer, or if it does not manage ACLs.
 func New(acls security.ACLs) handler.Handler {
-	return handler.New(1, 3, guard.SchemaOf(new(kmsg.DescribeACLsRequest)), badRequest, describer{acls}.describe,
+	return handler.For(1, 3, badRequest, describer{acls}.describe,
 		handler.Authorizes(topicadmin.ClusterCheck(kmsg.ACLOperationDescribe)))
 }
 

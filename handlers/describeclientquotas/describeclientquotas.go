@@ -14,7 +14,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/iggykafka/gateway/core/encoded"
-	"github.com/iggykafka/gateway/core/guard"
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/core/security"
 	"github.com/iggykafka/gateway/core/topicadmin"
@@ -27,7 +26,7 @@ var badRequest = handler.InvalidRequest(func(r *kmsg.DescribeClientQuotasRespons
 
 // New returns the handler. If quotas is nil, the API is not advertised and returns no entries.
 func New(quotas security.QuotaList) handler.Handler {
-	return handler.New(0, 1, guard.SchemaOf(new(kmsg.DescribeClientQuotasRequest)), badRequest, describer{quotas}.describe,
+	return handler.For(0, 1, badRequest, describer{quotas}.describe,
 		handler.Authorizes(topicadmin.ClusterCheck(kmsg.ACLOperationDescribeConfigs)), handler.HiddenIf(quotas == nil))
 }
 

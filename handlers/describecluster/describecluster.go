@@ -15,7 +15,6 @@ import (
 
 	"github.com/iggykafka/gateway/core/cluster"
 	"github.com/iggykafka/gateway/core/errcode"
-	"github.com/iggykafka/gateway/core/guard"
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/core/security"
 	"github.com/iggykafka/gateway/internal/health/problem"
@@ -34,7 +33,7 @@ const (
 func New(c *cluster.Cluster) handler.Handler { return describer{cluster: c}.handler() }
 
 func (d describer) handler() handler.Handler {
-	return handler.New(0, 2, guard.SchemaOf(new(kmsg.DescribeClusterRequest)), handler.InvalidRequest(refuse), d.describe,
+	return handler.For(0, 2, handler.InvalidRequest(refuse), d.describe,
 		handler.Authorizes(checks...))
 }
 

@@ -22,7 +22,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/iggykafka/gateway/core/backend"
-	"github.com/iggykafka/gateway/core/guard"
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/core/settings"
 	"github.com/iggykafka/gateway/core/topicadmin"
@@ -42,7 +41,7 @@ type Params struct {
 
 // NewHandler returns the handler.
 func NewHandler(p Params) handler.Handler {
-	return handler.New(1, 4, guard.SchemaOf(new(kmsg.DescribeConfigsRequest)), handler.CloseConnection, server(p).describe,
+	return handler.For(1, 4, handler.CloseConnection, server(p).describe,
 		handler.Authorizes(topicadmin.ConfigChecks(kmsg.ACLOperationDescribeConfigs)...))
 }
 

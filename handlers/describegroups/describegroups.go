@@ -25,7 +25,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/iggykafka/gateway/coordinator"
-	"github.com/iggykafka/gateway/core/guard"
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/internal/groups/groupapi"
 	"github.com/iggykafka/gateway/internal/util/lists"
@@ -37,7 +36,7 @@ import (
 func New(groups coordinator.Describer) handler.Handler {
 	p, ok := coordinator.As[coordinator.Persistent](groups)
 	d := describer{groups: groups, alwaysOperations: ok && p.PersistsGroups()}
-	return handler.New(0, 6, guard.SchemaOf(new(kmsg.DescribeGroupsRequest)), handler.CloseConnection, d.describe, handler.RunsOn(handler.Coordinator),
+	return handler.For(0, 6, handler.CloseConnection, d.describe, handler.RunsOn(handler.Coordinator),
 		handler.Authorizes(
 			handler.Check{
 				Operation: kmsg.ACLOperationDescribe, Resource: kmsg.ACLResourceTypeGroup, Of: "each group",

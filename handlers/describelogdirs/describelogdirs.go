@@ -23,7 +23,6 @@ import (
 
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/errcode"
-	"github.com/iggykafka/gateway/core/guard"
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/core/topicadmin"
 	"github.com/iggykafka/gateway/internal/health/problem"
@@ -39,7 +38,7 @@ type Store interface {
 // New returns the handler. A malformed request closes the connection, because below v3 there
 // is no top-level error code.
 func New(store Store) handler.Handler {
-	return handler.New(1, 5, guard.SchemaOf(new(kmsg.DescribeLogDirsRequest)), handler.CloseConnection, describer{store, topology.LeadersOf(store)}.describe,
+	return handler.For(1, 5, handler.CloseConnection, describer{store, topology.LeadersOf(store)}.describe,
 		handler.Authorizes(topicadmin.ClusterCheck(kmsg.ACLOperationDescribe)))
 }
 

@@ -21,7 +21,6 @@ import (
 
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/errcode"
-	"github.com/iggykafka/gateway/core/guard"
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/core/topicadmin"
 	"github.com/iggykafka/gateway/core/topicname"
@@ -42,7 +41,7 @@ func New(store Store) handler.Handler {
 	check.When = "the name is legal"
 	txns, _ := backend.As[backend.Transactions](store)
 	d := describer{store, topology.LeadersOf(store), txns}
-	return handler.New(0, 0, guard.SchemaOf(new(kmsg.DescribeProducersRequest)), handler.CloseConnection, d.describe, handler.Authorizes(check))
+	return handler.For(0, 0, handler.CloseConnection, d.describe, handler.Authorizes(check))
 }
 
 // none marks an absent value. A producer without transactions has no coordinator epoch and no

@@ -15,7 +15,6 @@ import (
 
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/encoded"
-	"github.com/iggykafka/gateway/core/guard"
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/core/settings"
 	"github.com/iggykafka/gateway/core/topicadmin"
@@ -48,7 +47,7 @@ func NewHandler(p Params) handler.Handler {
 	if p.Now == nil {
 		p.Now = time.Now
 	}
-	return handler.New(0, 2, guard.SchemaOf(new(kmsg.DescribeQuorumRequest)), badRequest, describer(p).describe,
+	return handler.For(0, 2, badRequest, describer(p).describe,
 		handler.Authorizes(topicadmin.ClusterCheck(kmsg.ACLOperationDescribe)))
 }
 

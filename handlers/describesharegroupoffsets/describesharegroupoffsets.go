@@ -11,7 +11,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/iggykafka/gateway/core/backend"
-	"github.com/iggykafka/gateway/core/guard"
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/internal/groups/share"
 	"github.com/iggykafka/gateway/internal/groups/share/shareapi"
@@ -27,7 +26,7 @@ type (
 )
 
 func newHandler(service *share.Service, topics backend.Topics) handler.Handler {
-	return handler.New(0, 1, guard.SchemaOf(new(kmsg.DescribeShareGroupOffsetsRequest)), handler.CloseConnection, describer{service, topics}.describe,
+	return handler.For(0, 1, handler.CloseConnection, describer{service, topics}.describe,
 		handler.RunsOn(handler.Coordinator),
 		handler.HiddenIf(service == nil), handler.Authorizes(
 			handler.Check{Operation: kmsg.ACLOperationDescribe, Resource: kmsg.ACLResourceTypeGroup, Of: "each group", Code: kerr.GroupAuthorizationFailed.Code},

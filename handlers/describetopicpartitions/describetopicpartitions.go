@@ -20,7 +20,6 @@ import (
 
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/errcode"
-	"github.com/iggykafka/gateway/core/guard"
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/core/settings"
 	"github.com/iggykafka/gateway/core/topicadmin"
@@ -33,7 +32,7 @@ import (
 // New returns the handler.
 func New(topics backend.Topics, node *settings.Node, cfg settings.Describe) handler.Handler {
 	d := describer{topics, topology.GatewaysOf(topics), leaderepoch.Current(topics), backend.ReplicasOf(topics), node, cfg.PartitionsMax}
-	return handler.New(0, 0, guard.SchemaOf(new(kmsg.DescribeTopicPartitionsRequest)), handler.CloseConnection, d.describe,
+	return handler.For(0, 0, handler.CloseConnection, d.describe,
 		handler.Authorizes(checks()...))
 }
 

@@ -18,7 +18,6 @@ import (
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/encoded"
 	"github.com/iggykafka/gateway/core/errcode"
-	"github.com/iggykafka/gateway/core/guard"
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/internal/requests/budget"
 	"github.com/iggykafka/gateway/internal/transactions/txnapi"
@@ -37,7 +36,7 @@ type Params struct {
 func NewHandler(p Params) handler.Handler { return newHandler(p, txnapi.None) }
 
 func newHandler(p Params, fallback txnapi.Fallback) handler.Handler {
-	return handler.New(0, 0, guard.SchemaOf(new(kmsg.DescribeTransactionsRequest)), handler.CloseConnection, describer{p.Transactions, p.Topics, fallback}.describe,
+	return handler.For(0, 0, handler.CloseConnection, describer{p.Transactions, p.Topics, fallback}.describe,
 		handler.RunsOn(handler.Coordinator),
 		handler.Authorizes(
 			handler.Check{

@@ -14,7 +14,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/iggykafka/gateway/core/encoded"
-	"github.com/iggykafka/gateway/core/guard"
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/core/security"
 	"github.com/iggykafka/gateway/core/topicadmin"
@@ -30,7 +29,7 @@ var badRequest = handler.InvalidRequest(func(r *kmsg.DescribeUserSCRAMCredential
 func New(users security.ScramCredentials) handler.Handler { return describer{users: users}.handler() }
 
 func (d describer) handler() handler.Handler {
-	return handler.New(0, 0, guard.SchemaOf(new(kmsg.DescribeUserSCRAMCredentialsRequest)), badRequest, d.describe,
+	return handler.For(0, 0, badRequest, d.describe,
 		handler.Authorizes(topicadmin.ClusterCheck(kmsg.ACLOperationDescribe)), handler.HiddenIf(d.users == nil))
 }
 

@@ -18,7 +18,6 @@ import (
 
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/encoded"
-	"github.com/iggykafka/gateway/core/guard"
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/core/topicadmin"
 	"github.com/iggykafka/gateway/internal/requests/budget"
@@ -29,7 +28,7 @@ import (
 // top-level error code.
 func New(topics backend.Topics) handler.Handler {
 	losses, _ := backend.As[backend.LossRecovery](topics)
-	return handler.New(0, 2, guard.SchemaOf(new(kmsg.ElectLeadersRequest)), handler.CloseConnection, elector{topics, losses}.elect,
+	return handler.For(0, 2, handler.CloseConnection, elector{topics, losses}.elect,
 		handler.Authorizes(topicadmin.ClusterCheck(kmsg.ACLOperationAlter)))
 }
 

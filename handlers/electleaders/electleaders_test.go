@@ -10,7 +10,6 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/iggykafka/gateway/core/backend"
-	"github.com/iggykafka/gateway/core/guard"
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/core/handlertest"
 	"github.com/iggykafka/gateway/core/topicadmin/admintest"
@@ -56,7 +55,7 @@ func TestFailing(t *testing.T) {
 	t.Parallel()
 	h, s := open(t)
 	admintest.Failing(t, s.Topics, h, request, codes)
-	since1 := handler.New(1, 2, guard.SchemaOf(new(kmsg.ElectLeadersRequest)), handler.CloseConnection, elector{topics: s}.elect)
+	since1 := handler.For(1, 2, handler.CloseConnection, elector{topics: s}.elect)
 	admintest.Failing(t, s.Topics, since1, all, codes)
 	s.Before = func(string) error { return backend.ErrUnavailable }
 	_, err := h.Handle(t.Context(), handler.Call{MaxFrame: 1 << 20}, all(0))

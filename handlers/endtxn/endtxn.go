@@ -12,7 +12,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/iggykafka/gateway/coordinator/transaction"
-	"github.com/iggykafka/gateway/core/guard"
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/internal/requests/storewait"
 	"github.com/iggykafka/gateway/internal/transactions/txnapi"
@@ -27,7 +26,7 @@ var badRequest = handler.InvalidRequest(func(r *kmsg.EndTxnResponse, code int16)
 
 // New returns the handler. With a nil coordinator, the API is not advertised.
 func New(txns transaction.Coordinator) handler.Handler {
-	return handler.New(0, 5, guard.SchemaOf(new(kmsg.EndTxnRequest)), badRequest, ender{txns}.end, handler.RunsOn(handler.Coordinator),
+	return handler.For(0, 5, badRequest, ender{txns}.end, handler.RunsOn(handler.Coordinator),
 		handler.HiddenIf(txns == nil), handler.Authorizes(txnapi.IDCheck))
 }
 

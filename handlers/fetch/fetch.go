@@ -24,7 +24,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/iggykafka/gateway/core/backend"
-	"github.com/iggykafka/gateway/core/guard"
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/core/security"
 	"github.com/iggykafka/gateway/core/settings"
@@ -58,7 +57,7 @@ func newHandler(store Store, limits settings.Fetch, sessions *cache) handler.Han
 	// Parts lets large record batches be sent without being copied into the encoded response.
 	// WhenReceived hashes each request before middleware runs, so that fetch can tell whether
 	// middleware has changed the request.
-	h := handler.New(4, 18, guard.SchemaOf(new(kmsg.FetchRequest)), handler.CloseConnection, f.fetch,
+	h := handler.For(4, 18, handler.CloseConnection, f.fetch,
 		handler.Sized(estimateSize), handler.Parts(eachRecordsField), handler.ChargesQuota(security.FetchedBytes),
 		handler.WhenReceived(saveFingerprint), handler.WhenThrottled(f.throttledResponse), handler.Authorizes(
 			handler.Check{

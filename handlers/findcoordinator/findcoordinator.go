@@ -16,7 +16,6 @@ import (
 
 	"github.com/iggykafka/gateway/coordinator/transaction"
 	"github.com/iggykafka/gateway/core/backend"
-	"github.com/iggykafka/gateway/core/guard"
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/core/settings"
 	"github.com/iggykafka/gateway/core/topicadmin"
@@ -54,7 +53,7 @@ func NewHandler(p Params) handler.Handler { return newHandler(p, txnapi.None) }
 // deprecated constructors pass a fallback that looks in each request's context. NewHandler passes
 // txnapi.None, which finds nothing.
 func newHandler(p Params, fallback txnapi.Fallback) handler.Handler {
-	return handler.New(0, 6, guard.SchemaOf(new(kmsg.FindCoordinatorRequest)), handler.CloseConnection, finder{p.Node, p.Gateways, p.Transactions != nil, fallback}.find, handler.Authorizes(
+	return handler.For(0, 6, handler.CloseConnection, finder{p.Node, p.Gateways, p.Transactions != nil, fallback}.find, handler.Authorizes(
 		handler.Check{
 			Operation: kmsg.ACLOperationDescribe, Resource: kmsg.ACLResourceTypeGroup, Of: "each key",
 			Code: kerr.GroupAuthorizationFailed.Code, When: "the keys are groups",

@@ -11,7 +11,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/iggykafka/gateway/core/guard"
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/core/record"
 	"github.com/iggykafka/gateway/core/telemetry"
@@ -29,7 +28,7 @@ var codecs = []int8{int8(record.Zstd), int8(record.LZ4), int8(record.Gzip), int8
 // it. store.Wanted reports whether any are configured. HiddenIf omits the API from ApiVersions if
 // there are none at startup, and ShownWhile advertises it whenever there are some later.
 func New(store *telemetry.Store) handler.Handler {
-	return handler.New(0, 0, guard.SchemaOf(new(kmsg.GetTelemetrySubscriptionsRequest)), badRequest, server{store}.subscribe,
+	return handler.For(0, 0, badRequest, server{store}.subscribe,
 		handler.HiddenIf(!store.Wanted()), handler.ShownWhile(store.Wanted))
 }
 

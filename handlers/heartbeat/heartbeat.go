@@ -11,7 +11,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/iggykafka/gateway/coordinator"
-	"github.com/iggykafka/gateway/core/guard"
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/internal/groups/groupapi"
 )
@@ -22,7 +21,7 @@ var badRequest = handler.InvalidRequest(func(r *kmsg.HeartbeatResponse, code int
 
 // New returns the handler for the given coordinator.
 func New(groups coordinator.Heartbeater) handler.Handler {
-	return handler.New(0, 4, guard.SchemaOf(new(kmsg.HeartbeatRequest)), badRequest, heartbeater{groups}.heartbeat,
+	return handler.For(0, 4, badRequest, heartbeater{groups}.heartbeat,
 		handler.RunsOn(handler.Coordinator), handler.Authorizes(groupapi.MemberCheck))
 }
 

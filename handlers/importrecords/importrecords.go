@@ -17,7 +17,6 @@ import (
 
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/errcode"
-	"github.com/iggykafka/gateway/core/guard"
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/core/record"
 	"github.com/iggykafka/gateway/core/security"
@@ -51,7 +50,7 @@ type importer struct {
 
 func (im *importer) handler() handler.Handler {
 	// HiddenIf(true) keeps the API out of ApiVersions.
-	return handler.New(0, 0, guard.SchemaOf(new(mirror.ImportRequest)), handler.CloseConnection, im.importRecords,
+	return handler.For(0, 0, handler.CloseConnection, im.importRecords,
 		handler.HiddenIf(true), handler.ChargesQuota(security.ProducedBytes),
 		handler.Authorizes(topicadmin.ClusterCheck(kmsg.ACLOperationAlter), topicadmin.TopicCheck(kmsg.ACLOperationWrite)))
 }

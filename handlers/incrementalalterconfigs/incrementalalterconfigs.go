@@ -12,7 +12,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/iggykafka/gateway/core/backend"
-	"github.com/iggykafka/gateway/core/guard"
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/core/settings"
 	"github.com/iggykafka/gateway/core/topicadmin"
@@ -32,7 +31,7 @@ type Params struct {
 // NewHandler returns the handler.
 func NewHandler(p Params) handler.Handler {
 	a := topicadmin.Alterer{Topics: p.Topics, Catalog: p.Catalog, Node: p.Node.ID, Stored: p.Stored}
-	return handler.New(0, 1, guard.SchemaOf(new(kmsg.IncrementalAlterConfigsRequest)), handler.CloseConnection, server{a}.alter,
+	return handler.For(0, 1, handler.CloseConnection, server{a}.alter,
 		handler.RunsOn(handler.Controller),
 		handler.Authorizes(topicadmin.ConfigChecks(kmsg.ACLOperationAlterConfigs)...))
 }

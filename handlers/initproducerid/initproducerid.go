@@ -17,7 +17,6 @@ import (
 	"github.com/iggykafka/gateway/coordinator/transaction"
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/errcode"
-	"github.com/iggykafka/gateway/core/guard"
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/internal/transactions/txnapi"
 )
@@ -43,7 +42,7 @@ func NewHandler(p Params) handler.Handler { return newHandler(p, txnapi.None) }
 // txnapi.None, which finds nothing.
 func newHandler(p Params, fallback txnapi.Fallback) handler.Handler {
 	badRequest := handler.InvalidRequest(refuse)
-	return handler.New(0, 5, guard.SchemaOf(new(kmsg.InitProducerIDRequest)), badRequest, producers{p.Producers, p.Transactions, fallback}.init,
+	return handler.For(0, 5, badRequest, producers{p.Producers, p.Transactions, fallback}.init,
 		handler.RunsOn(handler.Coordinator),
 		handler.Authorizes(
 			handler.Check{

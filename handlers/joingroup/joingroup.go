@@ -20,7 +20,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/iggykafka/gateway/coordinator"
-	"github.com/iggykafka/gateway/core/guard"
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/internal/groups/groupapi"
 	"github.com/iggykafka/gateway/internal/util/lists"
@@ -38,7 +37,7 @@ var badRequest = handler.InvalidRequest(func(r *kmsg.JoinGroupResponse, code int
 
 // New returns the handler for the given coordinator.
 func New(groups coordinator.Joiner) handler.Handler {
-	return handler.New(0, 9, guard.SchemaOf(new(kmsg.JoinGroupRequest)), badRequest, joiner{groups}.join,
+	return handler.For(0, 9, badRequest, joiner{groups}.join,
 		handler.RunsOn(handler.Coordinator), handler.Authorizes(groupapi.MemberCheck))
 }
 

@@ -14,7 +14,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/iggykafka/gateway/coordinator"
-	"github.com/iggykafka/gateway/core/guard"
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/internal/groups/groupapi"
 )
@@ -28,7 +27,7 @@ var badRequest = handler.InvalidRequest(func(r *kmsg.LeaveGroupResponse, code in
 
 // New returns the handler for the given coordinator.
 func New(groups coordinator.Leaver) handler.Handler {
-	return handler.New(0, 5, guard.SchemaOf(new(kmsg.LeaveGroupRequest)), badRequest, leaver{groups}.leave,
+	return handler.For(0, 5, badRequest, leaver{groups}.leave,
 		handler.RunsOn(handler.Coordinator), handler.Authorizes(groupapi.MemberCheck))
 }
 

@@ -16,7 +16,6 @@ import (
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/encoded"
 	"github.com/iggykafka/gateway/core/errcode"
-	"github.com/iggykafka/gateway/core/guard"
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/core/settings"
 	"github.com/iggykafka/gateway/core/topicadmin"
@@ -50,7 +49,7 @@ type Params struct {
 
 // NewHandler returns the handler.
 func NewHandler(p Params) handler.Handler {
-	return handler.New(0, 1, guard.SchemaOf(new(kmsg.ListConfigResourcesRequest)), badRequest, lister(p).list,
+	return handler.For(0, 1, badRequest, lister(p).list,
 		handler.Authorizes(topicadmin.ClusterCheck(kmsg.ACLOperationDescribeConfigs)))
 }
 

@@ -22,7 +22,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/iggykafka/gateway/coordinator"
-	"github.com/iggykafka/gateway/core/guard"
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/internal/groups/groupview"
 	"github.com/iggykafka/gateway/internal/requests/budget"
@@ -37,7 +36,7 @@ var badRequest = handler.InvalidRequest(func(r *kmsg.ListGroupsResponse, code in
 func New(groups coordinator.Lister) handler.Handler { return lister{groups: groups}.handler() }
 
 func (l lister) handler() handler.Handler {
-	return handler.New(0, 5, guard.SchemaOf(new(kmsg.ListGroupsRequest)), badRequest, l.list, handler.RunsOn(handler.Coordinator), handler.Authorizes(
+	return handler.For(0, 5, badRequest, l.list, handler.RunsOn(handler.Coordinator), handler.Authorizes(
 		handler.Check{Operation: kmsg.ACLOperationDescribe, Resource: kmsg.ACLResourceTypeCluster},
 		handler.Check{Operation: kmsg.ACLOperationDescribe, Resource: kmsg.ACLResourceTypeGroup, Of: "each group", When: "the previous check is denied"},
 	))

@@ -20,7 +20,6 @@ import (
 
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/errcode"
-	"github.com/iggykafka/gateway/core/guard"
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/core/topicadmin"
 	"github.com/iggykafka/gateway/internal/scaleout/topology"
@@ -40,7 +39,7 @@ type Store interface {
 func New(store Store) handler.Handler {
 	txns, _ := backend.As[backend.Transactions](store)
 	l := lister{store, txns, topology.LeadersOf(store), leaderepoch.Of(store), backend.ConcurrencyOf(store).Reads}
-	return handler.New(1, 11, guard.SchemaOf(new(kmsg.ListOffsetsRequest)), handler.CloseConnection, l.list,
+	return handler.For(1, 11, handler.CloseConnection, l.list,
 		handler.Authorizes(topicadmin.TopicCheck(kmsg.ACLOperationDescribe)))
 }
 

@@ -8,7 +8,6 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/iggykafka/gateway/core/guard"
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/core/topicadmin"
 	"github.com/iggykafka/gateway/internal/util/lists"
@@ -19,7 +18,7 @@ var badRequest = handler.InvalidRequest(func(r *kmsg.ListPartitionReassignmentsR
 
 // New returns the handler.
 func New() handler.Handler {
-	return handler.New(0, 0, guard.SchemaOf(new(kmsg.ListPartitionReassignmentsRequest)), badRequest, list,
+	return handler.For(0, 0, badRequest, list,
 		handler.Authorizes(topicadmin.ClusterCheck(kmsg.ACLOperationDescribe)))
 }
 

@@ -16,7 +16,6 @@ import (
 
 	"github.com/iggykafka/gateway/coordinator/transaction"
 	"github.com/iggykafka/gateway/core/encoded"
-	"github.com/iggykafka/gateway/core/guard"
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/internal/transactions/txnapi"
 )
@@ -39,7 +38,7 @@ func NewHandler(p Params) handler.Handler { return newHandler(p, txnapi.None) }
 // deprecated constructors pass a fallback that looks in each request's context. NewHandler passes
 // txnapi.None, which finds nothing.
 func newHandler(p Params, fallback txnapi.Fallback) handler.Handler {
-	return handler.New(0, 2, guard.SchemaOf(new(kmsg.ListTransactionsRequest)), badRequest, lister{p.Transactions, fallback}.list,
+	return handler.For(0, 2, badRequest, lister{p.Transactions, fallback}.list,
 		handler.RunsOn(handler.Coordinator),
 		handler.Authorizes(
 			handler.Check{Operation: kmsg.ACLOperationDescribe, Resource: kmsg.ACLResourceTypeTransactionalId, Of: "each id"}))

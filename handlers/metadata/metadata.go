@@ -31,7 +31,6 @@ import (
 
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/cluster"
-	"github.com/iggykafka/gateway/core/guard"
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/core/security"
 	"github.com/iggykafka/gateway/core/settings"
@@ -48,7 +47,7 @@ func New(topics backend.Topics, c *cluster.Cluster, cfg settings.Topics) handler
 
 func newHandler(topics backend.Topics, c *cluster.Cluster, cfg settings.Topics, pending *topiccreate.Pending, creator *creator) handler.Handler {
 	s := server{topics, c.Gateways(), leaderepoch.Current(topics), backend.ReplicasOf(topics), c, cfg, pending, creator}
-	return handler.New(0, 13, guard.SchemaOf(new(kmsg.MetadataRequest)), handler.CloseConnection, s.metadata, handler.Authorizes(checks...))
+	return handler.For(0, 13, handler.CloseConnection, s.metadata, handler.Authorizes(checks...))
 }
 
 // checks lists the authorization checks that the handler makes.

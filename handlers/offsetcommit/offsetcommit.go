@@ -21,7 +21,6 @@ import (
 
 	"github.com/iggykafka/gateway/coordinator"
 	"github.com/iggykafka/gateway/core/backend"
-	"github.com/iggykafka/gateway/core/guard"
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/core/settings"
 	"github.com/iggykafka/gateway/core/topicadmin"
@@ -49,7 +48,7 @@ type Store interface {
 // connection, because error codes are per partition, and a client treats an omitted partition
 // as committed.
 func New(groups coordinator.CommitChecker, store Store, limits settings.Offsets) handler.Handler {
-	return handler.New(2, 10, guard.SchemaOf(new(kmsg.OffsetCommitRequest)), handler.CloseConnection, committer{groups, store, limits}.commit,
+	return handler.For(2, 10, handler.CloseConnection, committer{groups, store, limits}.commit,
 		handler.RunsOn(handler.Coordinator),
 		handler.Authorizes(groupapi.MemberCheck, topicadmin.TopicCheck(kmsg.ACLOperationRead)))
 }

@@ -23,7 +23,6 @@ import (
 	"github.com/iggykafka/gateway/coordinator/transaction"
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/errcode"
-	"github.com/iggykafka/gateway/core/guard"
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/internal/topics/lookup"
 	"github.com/iggykafka/gateway/internal/transactions/txnapi"
@@ -70,7 +69,7 @@ func New(groups coordinator.Describer, store Store) handler.Handler {
 }
 
 func (d deleter) handler() handler.Handler {
-	return handler.New(0, 0, guard.SchemaOf(new(kmsg.OffsetDeleteRequest)), badRequest, d.delete,
+	return handler.For(0, 0, badRequest, d.delete,
 		handler.RunsOn(handler.Coordinator), handler.Authorizes(checks...))
 }
 

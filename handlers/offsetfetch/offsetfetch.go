@@ -28,7 +28,6 @@ import (
 	"github.com/iggykafka/gateway/coordinator"
 	"github.com/iggykafka/gateway/coordinator/transaction"
 	"github.com/iggykafka/gateway/core/backend"
-	"github.com/iggykafka/gateway/core/guard"
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/internal/transactions/txnapi"
 )
@@ -65,7 +64,7 @@ func NewHandler(p Params) handler.Handler { return newHandler(p, txnapi.None) }
 // constructors pass a fallback that looks in each request's context. NewHandler passes txnapi.None,
 // which finds nothing.
 func newHandler(p Params, fallback txnapi.Fallback) handler.Handler {
-	return handler.New(1, 10, guard.SchemaOf(new(kmsg.OffsetFetchRequest)), handler.CloseConnection, fetcher{p, fallback}.fetch,
+	return handler.For(1, 10, handler.CloseConnection, fetcher{p, fallback}.fetch,
 		handler.RunsOn(handler.Coordinator),
 		handler.Authorizes(
 			handler.Check{

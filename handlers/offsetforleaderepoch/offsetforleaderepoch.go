@@ -11,7 +11,6 @@ import (
 
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/errcode"
-	"github.com/iggykafka/gateway/core/guard"
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/core/topicadmin"
 	"github.com/iggykafka/gateway/internal/scaleout/topology"
@@ -28,7 +27,7 @@ type Store interface {
 // New returns the handler.
 func New(store Store) handler.Handler {
 	f := finder{store, topology.LeadersOf(store), leaderepoch.Of(store)}
-	return handler.New(2, 4, guard.SchemaOf(new(kmsg.OffsetForLeaderEpochRequest)), handler.CloseConnection, f.find, handler.Authorizes(checks()...))
+	return handler.For(2, 4, handler.CloseConnection, f.find, handler.Authorizes(checks()...))
 }
 
 // none stands for no leader epoch.

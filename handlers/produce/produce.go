@@ -31,7 +31,6 @@ import (
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/distinct"
 	"github.com/iggykafka/gateway/core/errcode"
-	"github.com/iggykafka/gateway/core/guard"
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/core/record"
 	"github.com/iggykafka/gateway/core/security"
@@ -99,7 +98,7 @@ func newHandler(params Params, fallback txnapi.Fallback, table *refusals) handle
 		return s.order.observe(ctx, call, req, next)
 	}
 	// AdvertiseFrom(0) makes ApiVersions list the versions from 0 on.
-	h := handler.New(3, 13, guard.SchemaOf(new(kmsg.ProduceRequest)), handler.CloseConnection, s.produce,
+	h := handler.For(3, 13, handler.CloseConnection, s.produce,
 		handler.AdvertiseFrom(0), handler.ChargesQuota(security.ProducedBytes), handler.Authorizes(checks...),
 		handler.Outermost(outermost))
 	self = &serial{h}

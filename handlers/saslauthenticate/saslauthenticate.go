@@ -10,7 +10,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/iggykafka/gateway/core/guard"
 	"github.com/iggykafka/gateway/core/handler"
 )
 
@@ -20,7 +19,7 @@ const noSASLMessage = "SaslAuthenticate request received after successful authen
 // New returns the handler. It delegates to call.Login, the connection's authentication state. The
 // API may be used before authentication (BeforeLogin), and is exempt from quotas (Unmetered).
 func New() handler.Handler {
-	return handler.New(0, 2, guard.SchemaOf(new(kmsg.SASLAuthenticateRequest)), handler.CloseConnection, authenticate,
+	return handler.For(0, 2, handler.CloseConnection, authenticate,
 		handler.BeforeLogin(), handler.Unmetered())
 }
 

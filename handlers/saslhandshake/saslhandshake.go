@@ -13,14 +13,13 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/iggykafka/gateway/core/guard"
 	"github.com/iggykafka/gateway/core/handler"
 )
 
 // New returns the handler. It delegates to call.Login, the connection's authentication state. The
 // API may be used before authentication (BeforeLogin), and is exempt from quotas (Unmetered).
 func New() handler.Handler {
-	return handler.New(0, 1, guard.SchemaOf(new(kmsg.SASLHandshakeRequest)), handler.CloseConnection, handshake, handler.BeforeLogin(), handler.Unmetered())
+	return handler.For(0, 1, handler.CloseConnection, handshake, handler.BeforeLogin(), handler.Unmetered())
 }
 
 func handshake(_ context.Context, call handler.Call, req *kmsg.SASLHandshakeRequest) (*kmsg.SASLHandshakeResponse, error) {

@@ -10,7 +10,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/iggykafka/gateway/core/backend"
-	"github.com/iggykafka/gateway/core/guard"
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/internal/groups/groupapi"
 	"github.com/iggykafka/gateway/internal/groups/share"
@@ -28,7 +27,7 @@ func newHandler(service *share.Service, topics backend.Topics) handler.Handler {
 	badRequest := handler.InvalidRequest(func(r *kmsg.ShareAcknowledgeResponse, code int16) { r.ErrorCode = code })
 	a := acknowledger{service, topics, topology.LeadersOf(topics)}
 	// ConsumeChecks declares the authorization checks on the group and its topics.
-	return handler.New(1, 2, guard.SchemaOf(new(kmsg.ShareAcknowledgeRequest)), badRequest, a.acknowledge, handler.HiddenIf(service == nil), shareapi.ConsumeChecks)
+	return handler.For(1, 2, badRequest, a.acknowledge, handler.HiddenIf(service == nil), shareapi.ConsumeChecks)
 }
 
 type acknowledger struct {

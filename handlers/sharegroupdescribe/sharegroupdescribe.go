@@ -14,7 +14,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/iggykafka/gateway/coordinator"
-	"github.com/iggykafka/gateway/core/guard"
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/internal/groups/groupapi"
 	"github.com/iggykafka/gateway/internal/groups/groupview"
@@ -27,7 +26,7 @@ const groupMemory = 256
 // New returns the handler. If groups is nil, the API is not advertised and every group
 // gets UNSUPPORTED_VERSION.
 func New(groups coordinator.ShareGroups, partitions coordinator.SharePartitions) handler.Handler {
-	return handler.New(1, 1, guard.SchemaOf(new(kmsg.ShareGroupDescribeRequest)), handler.CloseConnection, describer{groups, partitions}.describe,
+	return handler.For(1, 1, handler.CloseConnection, describer{groups, partitions}.describe,
 		handler.RunsOn(handler.Coordinator),
 		groupapi.DescribeChecks("each assigned topic"), handler.HiddenIf(groups == nil))
 }

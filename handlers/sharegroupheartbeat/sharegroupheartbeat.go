@@ -12,7 +12,6 @@ import (
 
 	"github.com/iggykafka/gateway/coordinator"
 	"github.com/iggykafka/gateway/core/backend"
-	"github.com/iggykafka/gateway/core/guard"
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/internal/groups/groupapi"
 )
@@ -28,7 +27,7 @@ type Topics interface {
 // gets UNSUPPORTED_VERSION.
 func New(groups coordinator.ShareGroups, topics Topics) handler.Handler {
 	h := heartbeater{groups: groups, catalogs: groupapi.NewCatalogs(topics)}
-	return handler.New(1, 1, guard.SchemaOf(new(kmsg.ShareGroupHeartbeatRequest)), badRequest, h.heartbeat, handler.RunsOn(handler.Coordinator),
+	return handler.For(1, 1, badRequest, h.heartbeat, handler.RunsOn(handler.Coordinator),
 		handler.Authorizes(groupapi.MemberCheck, groupapi.SubscriptionCheck), handler.HiddenIf(groups == nil))
 }
 

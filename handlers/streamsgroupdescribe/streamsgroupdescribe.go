@@ -14,7 +14,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/iggykafka/gateway/coordinator"
-	"github.com/iggykafka/gateway/core/guard"
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/internal/groups/groupapi"
 	"github.com/iggykafka/gateway/internal/util/lists"
@@ -35,7 +34,7 @@ const deniedTopicsMessage = "The described group uses topics that the client is 
 // New returns the handler. If groups is nil, the API is not advertised and every group
 // gets UNSUPPORTED_VERSION.
 func New(groups coordinator.StreamsGroups) handler.Handler {
-	return handler.New(0, 1, guard.SchemaOf(new(kmsg.StreamsGroupDescribeRequest)), handler.CloseConnection, describer{groups}.describe,
+	return handler.For(0, 1, handler.CloseConnection, describer{groups}.describe,
 		handler.RunsOn(handler.Coordinator),
 		groupapi.DescribeChecks("each topic of a topology"), handler.HiddenIf(groups == nil))
 }

@@ -15,7 +15,6 @@ import (
 
 	"github.com/iggykafka/gateway/coordinator"
 	"github.com/iggykafka/gateway/core/backend"
-	"github.com/iggykafka/gateway/core/guard"
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/core/settings"
 	"github.com/iggykafka/gateway/core/topicadmin"
@@ -48,7 +47,7 @@ var checks = []handler.Check{
 // gets UNSUPPORTED_VERSION.
 func New(groups coordinator.StreamsGroups, topics backend.Topics, configs *topicconfig.Catalog, node *settings.Node, cfg settings.Topics) handler.Handler {
 	h := heartbeater{groups: groups, catalogs: groupapi.NewCatalogs(topics), internalTopics: internalTopics{topics, configs, node, cfg}}
-	return handler.New(0, 1, guard.SchemaOf(new(kmsg.StreamsGroupHeartbeatRequest)), badRequest, h.heartbeat, handler.RunsOn(handler.Coordinator),
+	return handler.For(0, 1, badRequest, h.heartbeat, handler.RunsOn(handler.Coordinator),
 		handler.Authorizes(checks...), handler.HiddenIf(groups == nil))
 }
 

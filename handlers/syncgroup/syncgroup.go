@@ -12,7 +12,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/iggykafka/gateway/coordinator"
-	"github.com/iggykafka/gateway/core/guard"
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/internal/groups/groupapi"
 	"github.com/iggykafka/gateway/internal/util/lists"
@@ -28,7 +27,7 @@ var badRequest = handler.InvalidRequest(func(r *kmsg.SyncGroupResponse, code int
 
 // New returns the handler for the given coordinator.
 func New(groups coordinator.Syncer) handler.Handler {
-	return handler.New(0, 5, guard.SchemaOf(new(kmsg.SyncGroupRequest)), badRequest, syncer{groups}.sync,
+	return handler.For(0, 5, badRequest, syncer{groups}.sync,
 		handler.RunsOn(handler.Coordinator), handler.Authorizes(groupapi.MemberCheck))
 }
 

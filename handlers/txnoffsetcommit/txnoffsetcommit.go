@@ -16,7 +16,6 @@ import (
 	"github.com/iggykafka/gateway/coordinator/transaction"
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/errcode"
-	"github.com/iggykafka/gateway/core/guard"
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/core/settings"
 	"github.com/iggykafka/gateway/core/topicadmin"
@@ -50,7 +49,7 @@ const partitionMemory = 512
 func New(txns transaction.Coordinator, groups coordinator.CommitChecker, topics backend.Topics, limits settings.Offsets) handler.Handler {
 	persistent, ok := coordinator.As[coordinator.Persistent](groups)
 	c := committer{txns: txns, groups: groups, topics: topics, limits: limits, groupsInMemory: !ok || !persistent.PersistsGroups()}
-	return handler.New(0, 6, guard.SchemaOf(new(kmsg.TxnOffsetCommitRequest)), handler.CloseConnection, c.commit, handler.RunsOn(handler.Coordinator),
+	return handler.For(0, 6, handler.CloseConnection, c.commit, handler.RunsOn(handler.Coordinator),
 		handler.HiddenIf(txns == nil),
 		handler.Authorizes(txnapi.IDCheck, groupapi.MemberCheck, topicadmin.TopicCheck(kmsg.ACLOperationRead)))
 }

@@ -14,7 +14,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/iggykafka/gateway/core/feature"
-	"github.com/iggykafka/gateway/core/guard"
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/core/settings"
 	"github.com/iggykafka/gateway/core/topicadmin"
@@ -44,7 +43,7 @@ type Params struct {
 
 // NewHandler returns the handler.
 func NewHandler(p Params) handler.Handler {
-	return handler.New(0, 2, guard.SchemaOf(new(kmsg.UpdateFeaturesRequest)), badRequest, updater(p).update, handler.RunsOn(handler.Controller),
+	return handler.For(0, 2, badRequest, updater(p).update, handler.RunsOn(handler.Controller),
 		handler.Authorizes(topicadmin.ClusterCheck(kmsg.ACLOperationAlter)))
 }
 

@@ -13,7 +13,6 @@ import (
 
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/errcode"
-	"github.com/iggykafka/gateway/core/guard"
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/core/topicadmin"
 	"github.com/iggykafka/gateway/internal/scaleout/topology"
@@ -27,7 +26,7 @@ func New(store backend.Topics) handler.Handler {
 	// CLUSTER_ACTION.
 	operator, broker := topicadmin.ClusterCheck(kmsg.ACLOperationAlter), topicadmin.ClusterCheck(kmsg.ACLOperationClusterAction)
 	broker.When = "the previous check is denied"
-	return handler.New(1, 2, guard.SchemaOf(new(kmsg.WriteTxnMarkersRequest)), handler.CloseConnection, writer{store, topology.LeadersOf(store), txns}.write,
+	return handler.For(1, 2, handler.CloseConnection, writer{store, topology.LeadersOf(store), txns}.write,
 		handler.Authorizes(operator, broker), handler.HiddenIf(!capable))
 }
 

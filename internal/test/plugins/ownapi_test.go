@@ -12,7 +12,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kversion"
 
 	"github.com/iggykafka/gateway/app/gatewaytest"
-	"github.com/iggykafka/gateway/core/guard"
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/core/handlertest"
 	"github.com/iggykafka/gateway/internal/test/rawclient"
@@ -122,7 +121,7 @@ func greet(_ context.Context, _ handler.Call, req *greetRequest) (*greetResponse
 }
 
 var (
-	greetHandler = handler.New(0, 0, guard.SchemaOf(new(greetRequest)), handler.CloseConnection, greet)
+	greetHandler = handler.For(0, 0, handler.CloseConnection, greet)
 	greeter      = plugin.New("greeter", handler.Out{Handler: greetHandler})
 )
 
