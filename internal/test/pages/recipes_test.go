@@ -1,6 +1,8 @@
 package pages_test
 
 import (
+	"encoding/base64"
+	"encoding/binary"
 	"fmt"
 	"os/exec"
 	"regexp"
@@ -28,9 +30,11 @@ func checkRecipes(t *testing.T, binary string) {
 	}
 	for name, check := range map[string]func(*testing.T, string){
 		"erase a key":               checkErasure,
+		"erase a numeric key":       checkNumericErasure,
 		"copy":                      checkCopy,
 		"copy a compacted topic":    checkCompactedCopy,
 		"copy a rewritten topic":    checkRewrittenCopy,
+		"copy a validated topic":    checkValidatedCopy,
 		"copy with limits":          checkCopyWithLimits,
 		"copy to other partitions":  checkRepartitioning,
 		"trim a compacted topic":    checkCompactedTrim,
@@ -96,6 +100,26 @@ func checkErasure(t *testing.T, binary string) {
 	}
 }
 
+// longKey returns a number as Java's LongSerializer writes it.
+func longKey(n uint64) []byte { return binary.BigEndian.AppendUint64(nil, n) }
+
+// The bytes of 42 and 70000 are valid UTF-8, and those of 200 are not, so consume prints these keys in different fields.
+func checkNumericErasure(t *testing.T, binary string) {
+	s, page := newSession(t, binary), taskSection(t, "free-disk", "Erase a key's data")
+	s.liveIn("customers", compact)
+	kept := compacted(s.records("customers"))
+	rawSearch := replace(t, page.Block(t, "tee "), "--json", "--json "+inline(t, page, "--registry ''"))
+	producer := s.client()
+	for _, number := range []uint64{42, 200, 70000} {
+		key := longKey(number)
+		s.produce(producer, &kgo.Record{Topic: "customers", Key: key, Value: []byte("personal")})
+		comparison := fmt.Sprintf("%s == %q", inline(t, page, ".key_base64"), base64.StdEncoding.EncodeToString(key))
+		require.NotEmpty(t, s.must(replace(t, rawSearch, `.key == "customer-1"`, comparison)), "the key %d", number)
+		s.must(page.Block(t, "value: null"))
+	}
+	require.Equal(t, kept, s.awaitCompaction("customers"))
+}
+
 func copyRecipe(t *testing.T) pagetest.Page {
 	return taskSection(t, "manage-topics", "Rename or copy a topic")
 }
@@ -140,6 +164,30 @@ func checkCopy(t *testing.T, binary string) {
 	differences, err := s.try(page.Block(t, "diff "))
 	require.Error(t, err)
 	require.Contains(t, differences, `< {"partition":2,`, "the comparison must show a record that the copy lacks")
+}
+
+// The original has records of two versions, of which the older one is soft-deleted.
+func checkValidatedCopy(t *testing.T, binary string) {
+	s, page := newSession(t, binary, "--plugins.schemaregistry.topics=orders-copy"), copyRecipe(t)
+	s.liveIn("orders", "")
+	s.must("kafka-gateway schemas delete orders-value --version 1")
+	// The fixture's empty value has no schema, so a validated topic could not have it.
+	all := s.records("orders")
+	invalid := all[slices.IndexFunc(all, func(r record) bool { return r.Value == `""` })]
+	s.must(fmt.Sprintf("kafka-gateway topics trim orders --partitions %d --before %d", invalid.Partition, invalid.Offset+1))
+	want := withoutOffsets(s.records("orders"))
+
+	_, err := s.try(page.Block(t, "produce orders-copy"))
+	require.ErrorContains(t, err, "INVALID_RECORD", "the copy needs its subject first")
+	s.must("kafka-gateway topics delete orders-copy")
+
+	versions := strings.Fields(s.must(inline(t, page, "schemas list") + " --json | jq '.[].version'"))
+	require.Equal(t, []string{"1", "2"}, versions)
+	for _, version := range versions {
+		s.must(replace(t, inline(t, page, "schemas create"), "--version 1", "--version "+version))
+	}
+	s.copyOrders(page)
+	require.Equal(t, want, withoutOffsets(s.records("orders-copy")))
 }
 
 func checkCompactedCopy(t *testing.T, binary string) {
