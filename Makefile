@@ -10,7 +10,7 @@ EXAMPLES    := $(patsubst %/go.mod,%,$(wildcard examples/*/go.mod))
 # The list of sources is too long for a shell's command line, so commands get it from find.
 FIND_GO     := find . -name '*.go' -not -path './.*' -not -path '*/node_modules/*'
 # The commit of the latest release or prerelease.
-RELEASE     := $(firstword $(shell sed -n 's/^Commit \([0-9a-f]*\)\.$$/\1/p' CHANGELOG.md internal/test/compat/prereleases.md))
+RELEASE     := $(firstword $(shell sed -n 's/^Commit \([0-9a-f]*\)\.$$/\1/p' CHANGELOG.md docs/prereleases.md))
 
 # The gateway compiles with Go 1.26 and 1.27. Pebble's dependency swiss reads the runtime's internals, and so refuses a later Go.
 # Its tag untested_go_version would only hide that risk. A later Go therefore runs FALLBACK_GO, unless make's command line sets GOTOOLCHAIN.

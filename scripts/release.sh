@@ -17,7 +17,7 @@ fail() {
 }
 
 # notes ENTRY prints an entry of the changelog, or of the page about the prereleases before it.
-# The entry Unreleased may also have a heading such as "1.2.3 (unreleased)".
+# The entry Unreleased may also have a heading such as "1.2.3 (unreleased)". All links are printed relative to the root.
 notes() {
 	awk -v entry="$1" '
 		FNR == 1 { inside = 0 }
@@ -26,7 +26,12 @@ notes() {
 			inside = name == entry
 			next
 		}
-		inside' CHANGELOG.md internal/test/compat/prereleases.md
+		FILENAME ~ /^docs/ {
+			gsub(/\]\(#/, "](prereleases.md#")
+			gsub(/\]\(/, "](docs/")
+			gsub(/\(docs\/\.\.\//, "(")
+		}
+		inside' CHANGELOG.md docs/prereleases.md
 }
 
 [[ $# -eq 2 && $1 =~ ^(build|push|announce)$ ]] || fail "usage: $0 build|push|announce TAG"

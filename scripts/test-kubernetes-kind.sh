@@ -13,7 +13,7 @@ export KAFKA_GATEWAY_TEST_KUBECONFIG=$KUBECONFIG KAFKA_GATEWAY_TEST_STORAGE_CLAS
 export KAFKA_GATEWAY_TEST_IMAGE=localhost/kafka-gateway:test KAFKA_GATEWAY_TEST_RELEASE_IMAGE=localhost/kafka-gateway:release
 export KAFKA_GATEWAY_TEST_0_8_0_IMAGE=localhost/kafka-gateway:0.8.0
 
-release=$(sed -n '/^Commit [0-9a-f]*\.$/{s/^Commit //;s/\.$//p;q;}' CHANGELOG.md internal/test/compat/prereleases.md)
+release=$(sed -n '/^Commit [0-9a-f]*\.$/{s/^Commit //;s/\.$//p;q;}' CHANGELOG.md docs/prereleases.md)
 docker build -f deploy/Dockerfile -t $KAFKA_GATEWAY_TEST_IMAGE .
 git archive "$release" | docker build -f deploy/Dockerfile -t $KAFKA_GATEWAY_TEST_RELEASE_IMAGE -
 git archive fe4471d2 | docker build -f deploy/Dockerfile -t $KAFKA_GATEWAY_TEST_0_8_0_IMAGE -

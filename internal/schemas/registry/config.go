@@ -10,25 +10,8 @@
 // and escapes. A Protobuf descriptor also reuses the ID of source code that compiles to it.
 //
 // A look-up needs only the same meaning. So does a registration that would otherwise be refused, or that
-// matches an older version and not the latest:
-//
-//   - Avro ignores layout, comments, the notation of names and numbers, and attributes that Avro's
-//     libraries drop. Types, defaults, aliases, doc, custom attributes and the order of fields count.
-//   - Protobuf ignores layout, comments, the order of fields and imports, and whether it gets source
-//     code or a descriptor. Types, options, services and the order of messages count.
-//   - JSON Schema ignores layout, the notation of numbers and the order of keys. Every value counts.
-//   - A reference may name another version of its subject that has the same meaning.
-//   - The order of references counts only if it changes how Java or Python encodes an Avro schema.
-//
-// # Limits of schemas and records
-//
-//   - A schema in this registry must fit the max.message.bytes of _schemas, and may have 200 levels
-//     of nesting and 10,000 JSON subschemas. A request may have 10,000 JSON values around its schema.
-//   - An Avro schema may have 750,000 tokens, and a Protobuf file 500,000. Their full names may add up to 16 MiB.
-//   - A decoded Avro or Protobuf record may have 100 levels of nesting, and a Protobuf record about
-//     100,000 fields, or twice as many if it is only validated.
-//   - Validated JSON and its schema may have 64 levels of nesting and 100,000 values. A schema in
-//     files may have 100 files of 1 MiB each.
+// matches an older version and not the latest. docs/reference/schemas.md says what has the same meaning in
+// each format, and lists the limits of schemas and records.
 //
 // # Rarer cases
 //
@@ -36,6 +19,7 @@
 //     move, a look-up still finds the old ID, also of a schema that cannot be parsed.
 //   - A descriptor is stored as source code, which cannot have an option that no imported file defines.
 //     A custom one is refused. One that is newer than the built-in files of Google and Confluent is dropped.
+//   - A request may have 10,000 JSON values around its schema.
 //   - An imported ID above two billion does not raise the next ID.
 //   - Schemas in other contexts are not served.
 //   - If references lead to several versions of one file, the most direct reference counts, and then

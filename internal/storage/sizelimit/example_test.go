@@ -20,7 +20,7 @@ func writtenEvenly(name string, config topicconfig.Config, segments, fromDay, to
 	return sizelimit.Topic{Name: name, Config: &config, Partitions: []sizelimit.Partition{p}}
 }
 
-// This is the worked example in the comment of Decide and in README.md. Change all three together.
+// This is the worked example in the comment of Decide and in docs/reference/embedded.md. Change all three together.
 func ExampleDecide() {
 	const (
 		monday    = 0

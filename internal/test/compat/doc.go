@@ -15,5 +15,5 @@
 //	IGGY_SERVER=/path/to/iggy-server go test ./internal/test/compat -run TestRecord -record NAME
 //
 // docs/upgrading.md states the promises, and internal/storage/format lists the formats.
-// prereleases.md has the steps for an upgrade from a version before 1.0.0, and for a return to one.
+// docs/prereleases.md has the steps for an upgrade from a version before 1.0.0, and for a return to one.
 package compat

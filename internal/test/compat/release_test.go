@@ -14,10 +14,11 @@ import (
 
 func TestAllNameTheSameRelease(t *testing.T) {
 	t.Parallel()
-	history := readFile(t, "../../../CHANGELOG.md") + readFile(t, "prereleases.md")
+	history := readFile(t, "../../../CHANGELOG.md") + readFile(t, "../../../docs/prereleases.md")
 	newest := regexp.MustCompile(`(?m)^## (\d.*)\n\nCommit (\w+)\.$`).FindStringSubmatch(history)
 	require.Equal(t, []string{release.Latest, releasetest.Latest}, newest[1:])
 	require.Contains(t, readFile(t, "../../../deploy/helm/kafka-gateway/Chart.yaml"), "version: "+release.Latest+"\nappVersion: "+release.Latest+"\n")
+	require.Contains(t, readFile(t, "../../../docs/upgrading.md"), "The newest release is "+release.Latest)
 	require.Contains(t, current().run(t, "version"), "kafka-gateway v"+release.Latest)
 	var recorded []string
 	for _, api := range recordings(t, "api.gz") {

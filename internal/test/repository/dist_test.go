@@ -82,7 +82,7 @@ func checkManual(t *testing.T, unpacked string) {
 	require.Contains(t, Read(t, unpacked+"/ARCHITECTURE.md"), "modules. plugins.go lists them")
 	require.Contains(t, Read(t, unpacked+"/docs/tasks/replica.md"), "](../../deploy/production/pair.yaml)")
 	require.FileExists(t, unpacked+"/handlers/produce/README.md")
-	require.Contains(t, Read(t, unpacked+"/docs/upgrading.md"), "](../"+Prereleases+")")
+	require.Contains(t, Read(t, unpacked+"/docs/upgrading.md"), "](../CHANGELOG.md)")
 	script, err := os.Stat(unpacked + "/deploy/production/credentials.sh")
 	require.NoError(t, err)
 	require.EqualValues(t, 0o755, script.Mode().Perm())

@@ -1,6 +1,7 @@
 package repository
 
 import (
+	"path"
 	"regexp"
 	"slices"
 	"strings"
@@ -49,6 +50,18 @@ func TestIndexListsEveryPage(t *testing.T) {
 	}
 }
 
+// What a user needs is in the manual. The notes under internal are for maintainers, and a link to a folder shows its notes.
+func TestManualLinksIntoInternalOnlyForSourceFiles(t *testing.T) {
+	for _, page := range ManualPages(t) {
+		for _, link := range links(t, page) {
+			internal := slices.Contains(strings.Split(link.page, "/"), "internal")
+			if within(page, "docs") && internal && path.Ext(link.page) != ".go" {
+				t.Errorf("%s links to %s, which is not a source file; move what a user needs into docs", page, link.page)
+			}
+		}
+	}
+}
+
 // The manual describes the present. Only the changelog and the steps for upgrades name releases.
 func TestPagesNameNoRelease(t *testing.T) {
 	var releases []string // the newest first
@@ -62,7 +75,7 @@ func TestPagesNameNoRelease(t *testing.T) {
 	for _, page := range append(ManualPages(t), others...) {
 		forbidden := releases
 		switch page {
-		case "docs/upgrading.md":
+		case "docs/upgrading.md", Prereleases:
 			continue
 		case "docs/performance.md":
 			forbidden = releases[1:] // it says which release was measured

@@ -19,7 +19,7 @@ import (
 const root = "../../.."
 
 // Prereleases is the page that has the versions before the changelog's first, with their commits and upgrade steps.
-const Prereleases = "internal/test/compat/prereleases.md"
+const Prereleases = "docs/prereleases.md"
 
 // Path returns the path of a file that is named from the module's root. It leaves an absolute path as it is.
 func Path(file string) string {
@@ -76,5 +76,5 @@ func OperatorPages(t testing.TB) []string {
 		"clienttest/simulation/README.md", "bench/README.md", "admin/console/README.md", "internal/storage/format/README.md",
 		"ARCHITECTURE.md", "coordinator/README.md", "core/handler/README.md", "internal/test/README.md",
 		"internal/test/repository/README.md", "scripts/README.md", "internal/replication/README.md",
-		"core/backend/iggy/CLUSTERS.md", "core/backend/iggy/IGGY-0.8.md", "core/backend/iggy/PRERELEASE.md", Prereleases)
+		"core/backend/iggy/CLUSTERS.md", "core/backend/iggy/IGGY-0.8.md", "core/backend/iggy/PRERELEASE.md")
 }

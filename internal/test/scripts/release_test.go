@@ -80,6 +80,17 @@ func TestRecordedPrereleaseHasItsOwnNotes(t *testing.T) {
 	require.Equal(t, "Commit abc123.\n", c.read("../notes"))
 }
 
+func TestLinksOfThePageAboutPrereleasesWorkInTheNotes(t *testing.T) {
+	c := newRelease(t)
+	c.write(releaseFile, `const Latest = "2.0.0-rc.1"`)
+	c.write("CHANGELOG.md", "## Unreleased\n")
+	c.write(repository.Prereleases, "## 2.0.0-rc.1\nCommit abc123.\n[a](cli.md) [b](#repair) [c](../plugin/module.go)\n")
+	c.publish("2.0.0-rc.1")
+	const tree = "https://github.com/Example/gateway/blob/v2.0.0-rc.1/"
+	want := "Commit abc123.\n[a](" + tree + "docs/cli.md) [b](" + tree + "docs/prereleases.md#repair) [c](" + tree + "plugin/module.go)\n"
+	require.Equal(t, want, c.read("../notes"))
+}
+
 func TestPatchOfAnOlderReleaseIsNotTheLatest(t *testing.T) {
 	c := newRelease(t)
 	c.write(releaseFile, `const Latest = "1.9.1"`)
