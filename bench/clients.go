@@ -10,10 +10,7 @@ import (
 	"os"
 	"slices"
 	"strings"
-	"sync/atomic"
 	"time"
-
-	"golang.org/x/sync/errgroup"
 )
 
 const clientsCommand = "clients"
@@ -24,8 +21,11 @@ type clientLoad struct {
 	// sizes are the numbers of clients, or of whatever else the load has many. Two of them show how its cost grows.
 	// The larger comes first, because it warms a JVM up sooner.
 	sizes   []int
-	prepare func(s *site, size int) ([]operation, error)
+	prepare prepareLoad
 }
+
+// prepareLoad sets a load up on one server, and returns its operations.
+type prepareLoad func(s *site, size int) ([]operation, error)
 
 // scaledSizes omits a size that a small factor makes equal to the one before it, because both would have one row.
 func (l clientLoad) scaledSizes(factor float64) (sizes []int) {
@@ -37,11 +37,13 @@ func (l clientLoad) scaledSizes(factor float64) (sizes []int) {
 
 var clientLoads = []clientLoad{
 	{"produce", []int{500, 50}, smallProduces},
+	{"produce-light", []int{50}, atLightRate(smallProduces)},
 	{"acls", []int{5000}, producesWithACLs},
 	{"quotas", []int{50}, producesWithQuotas},
 	{"codecs", []int{150}, compressedProduces},
 	{"connect", []int{4}, shortConnections},
 	{"commit", []int{1000, 100}, groupMembers},
+	{"commit-light", []int{1000}, atLightRate(groupMembers)},
 	{"commit-wide", []int{500}, wideCommits},
 	{"crowd", []int{1100}, refusedSessions},
 	{"micro", []int{200, 20}, servicePairs},
@@ -55,36 +57,20 @@ var clientLoads = []clientLoad{
 	{"monitor", []int{1000}, monitoring},
 }
 
-// operation is a row of the table.
-type operation struct {
-	name    string
-	steps   []step // each is repeated by a goroutine of its own
-	perStep int    // how often a step performs the operation
-}
+// lightRate is the number of requests per second that the light loads send. Most sites have no more.
+const lightRate = 1500
 
-type step func() error
-
-// repeat runs each step at least once, and then until a time has passed. It returns the number of operations.
-func (o operation) repeat(ctx context.Context, duration time.Duration) (int64, error) {
-	var count atomic.Int64
-	end := time.Now().Add(duration)
-	workers, ctx := errgroup.WithContext(ctx)
-	for _, run := range o.steps {
-		workers.Go(func() error {
-			for ctx.Err() == nil {
-				if err := run(); err != nil {
-					return err
-				}
-				count.Add(int64(o.perStep))
-				if time.Now().After(end) {
-					return nil
-				}
-			}
-			return ctx.Err()
-		})
+// atLightRate returns a load with the same operations at lightRate. The server's threads then sleep
+// between requests, so each request costs more than at saturation.
+func atLightRate(prepare prepareLoad) prepareLoad {
+	return func(s *site, size int) ([]operation, error) {
+		operations, err := prepare(s, size)
+		for i := range operations {
+			operations[i].name += fmt.Sprintf(", %d a second", lightRate)
+			operations[i].rate = lightRate
+		}
+		return operations, err
 	}
-	err := workers.Wait()
-	return count.Load(), err
 }
 
 // clientsRun measures the CPU time that servers take for the operations of many clients that each do little.
@@ -105,8 +91,8 @@ func runClients(ctx context.Context, args []string, out io.Writer) error {
 	flags := flag.NewFlagSet("bench "+clientsCommand, flag.ContinueOnError)
 	iggy, kafka := d.addServerFlags(flags)
 	flags.Func("only", "comma-separated loads: "+strings.Join(loads, ", ")+" (default all)", oneOrMore(&d.only, setOf(loads)))
-	flags.IntVar(&d.rounds, "rounds", 3, "number of reported rounds")
-	flags.DurationVar(&d.duration, "duration", time.Second, "duration of a round")
+	flags.IntVar(&d.rounds, "rounds", 3, roundsHelp)
+	flags.DurationVar(&d.duration, "duration", time.Second, "duration of a round; one of a light load lasts five times as long")
 	flags.DurationVar(&d.jitLimit, "jit", 20*time.Second, "longest warm-up of each operation while Kafka's JIT compiler is busy")
 	flags.Float64Var(&d.scale, "scale", 1, "factor for the size of each load")
 	switch err := flags.Parse(args); {
@@ -148,6 +134,7 @@ func (d clientsRun) measureAll(ctx context.Context, targets []*target, rep *repo
 			return fmt.Errorf("cannot read the CPU time of %s: that requires Linux, and a server on this machine", t.name)
 		}
 	}
+	rep.rounds = fairRounds(d.rounds, targets)
 	for _, load := range clientLoads {
 		if d.only != nil && !slices.Contains(d.only, load.name) {
 			continue
@@ -182,7 +169,7 @@ func (d clientsRun) measureLoad(ctx context.Context, load clientLoad, size int, 
 				return err
 			}
 		}
-		for round := range d.rounds {
+		for round := range rep.rounds {
 			for _, t := range inTurn(targets, round) {
 				if _, err := d.measure(ctx, t, operations[t][i], rep.sink(t)); err != nil {
 					return err
@@ -193,8 +180,23 @@ func (d clientsRun) measureLoad(ctx context.Context, load clientLoad, size int, 
 	return nil
 }
 
-// warmUp runs one unreported round, and more while a JIT compiler is busy.
+// warmUp runs the unreported rounds of an operation.
 func (d clientsRun) warmUp(ctx context.Context, t *target, o operation) error {
+	// At a light rate, a JVM would take minutes to compile the code of the operation.
+	saturated := o
+	saturated.rate = 0
+	err := d.repeatUntilCompiled(ctx, t, saturated)
+	if err != nil || o.rate == 0 {
+		return err
+	}
+	// The background work that saturation has left must not count for the few operations of a light round.
+	t.awaitIdle(ctx)
+	_, err = d.measure(ctx, t, o, discard(t))
+	return err
+}
+
+// repeatUntilCompiled runs one unreported round, and more while a JIT compiler is busy.
+func (d clientsRun) repeatUntilCompiled(ctx context.Context, t *target, o operation) error {
 	const restingShare = 0.05
 	if t.jitCPU() > 0 {
 		d.duration = max(d.duration, time.Second) // a shorter round could fall between two compilations

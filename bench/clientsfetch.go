@@ -137,7 +137,7 @@ func fanOut(s *site, clients int) ([]operation, error) {
 		}
 	}
 	steps := []step{delivering(producers[0], longPoll, consumers...)}
-	return []operation{{fmt.Sprintf("delivery to each of %d consumers", clients), steps, clients}}, nil
+	return []operation{{name: fmt.Sprintf("delivery to each of %d consumers", clients), steps: steps, perStep: clients}}, nil
 }
 
 func wideConsumer(s *site, partitions int) (operations []operation, _ error) {
@@ -155,7 +155,8 @@ func wideConsumer(s *site, partitions int) (operations []operation, _ error) {
 			return nil, err
 		}
 		deliver := delivering(sending(s.admin, produceRequest(topic, first, jsonBatch(1))), 2*time.Millisecond, consumer)
-		operations = append(operations, operation{fmt.Sprintf("Produce and delivery, %d partitions, %s", partitions, kind.name), []step{deliver}, 1})
+		name := fmt.Sprintf("Produce and delivery, %d partitions, %s", partitions, kind.name)
+		operations = append(operations, single(name, deliver)...)
 	}
 	return operations, nil
 }

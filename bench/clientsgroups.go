@@ -116,7 +116,7 @@ func monitoring(s *site, groups int) (operations []operation, _ error) {
 	add := func(count int, of string, requests ...kmsg.Request) {
 		for _, req := range requests {
 			name := fmt.Sprintf("%s of %d %s", kmsg.NameForKey(req.Key()), count, of)
-			operations = append(operations, operation{name, []step{sending(s.admin, req)}, 1})
+			operations = append(operations, single(name, sending(s.admin, req))...)
 		}
 	}
 	add(groups, "groups", &kmsg.ListGroupsRequest{Version: 4}, describe, offsets)

@@ -106,7 +106,7 @@ func compressedProduces(s *site, records int) (operations []operation, _ error) 
 		if err != nil {
 			return nil, err
 		}
-		operations = append(operations, operation{fmt.Sprintf("Produce of %d records, %s", records, name), steps, 1})
+		operations = append(operations, single(fmt.Sprintf("Produce of %d records, %s", records, name), steps...)...)
 	}
 	return operations, nil
 }

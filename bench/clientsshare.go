@@ -23,7 +23,7 @@ func waitingShareMembers(s *site, members int) ([]operation, error) {
 func busyShareMembers(s *site, members int) ([]operation, error) {
 	const producers, records = 10, 100
 	steps, err := s.shareQueue(members, producers, records)
-	return []operation{{fmt.Sprintf("share record in batches of %d", records), steps, records}}, err
+	return []operation{{name: fmt.Sprintf("share record in batches of %d", records), steps: steps, perStep: records}}, err
 }
 
 // shareQueue starts members that accept all records. Each producer has a partition. Its step sends a batch,

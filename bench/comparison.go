@@ -45,20 +45,24 @@ func (d *comparison) warmUpKafka(ctx context.Context, address string, rows []com
 		return err
 	}
 	d.kafka.find()
+	unreported := *d
+	unreported.options = d.forWarmUp()
 	for i := 0; i < d.warmup && err == nil; i++ {
-		err = d.round(ctx, fmt.Sprint("warm-up ", i+1), rows, []*target{d.kafka}, 0, discard)
+		err = unreported.round(ctx, fmt.Sprint("warm-up ", i+1), rows, []*target{d.kafka}, 0, discard)
 	}
 	return err
 }
 
 // runRounds runs an unreported round with little load, and then the reported ones.
 func (d comparison) runRounds(ctx context.Context, rows []comparisonRow, targets []*target, rep *report) error {
+	rep.rounds = fairRounds(d.rounds, targets)
 	light := d
+	light.options = d.forWarmUp()
 	light.bytes = d.bytes / 8
 	light.evict = d.evict / 8
 	light.duration = d.duration / 8
 	err := light.round(ctx, "warm-up", rows, targets, 0, discard)
-	for i := 0; i < d.rounds && err == nil; i++ {
+	for i := 0; i < rep.rounds && err == nil; i++ {
 		err = d.round(ctx, fmt.Sprint("round ", i+1), rows, targets, i, rep.sink)
 	}
 	return err

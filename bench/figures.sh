@@ -20,8 +20,9 @@
 #   validated   200 producers of validated topics, and a bystander
 #   filtered    24 readers of a filtered topic's backlog, beside a producer and a consumer of the newest batch
 #
-# Without a PART, all run, which takes about an hour and a half on two cores. ROUNDS is 5 by default. A load whose rounds last
-# under a second gets almost twice as many, and Java's slow producer about half.
+# Without a PART, all run, which takes about an hour and a half on two cores. ROUNDS is 4 by default. A load whose rounds last
+# under a second gets twice as many, and Java's slow producer about half. bench rounds these numbers up, so that each server
+# goes first equally often.
 # BASELINE may name another kafka-gateway program, such as the last release. The parts clients, rarer, growth and validated
 # compare the gateway with it, and the comparisons of formats run it on Iggy in the batch format.
 # GATEWAY and BENCH may name programs that are already built.
@@ -40,8 +41,8 @@ for part in "${parts[@]}"; do
 done
 : "${KAFKA_HOME:?must name the directory of Kafka 4.4}"
 : "${IGGY_SERVER_0_9:?must name an iggy-server 0.9 that was compiled with opt-level=3}"
-rounds=${ROUNDS:-5}
-many_rounds=$((2 * rounds - 1))
+rounds=${ROUNDS:-4}
+many_rounds=$((2 * rounds))
 few_rounds=$((rounds / 2 + 1))
 java=$KAFKA_HOME/bin/kafka-producer-perf-test.sh
 gateway=${GATEWAY:-$PWD/bin/kafka-gateway}
@@ -149,7 +150,7 @@ production() {
 }
 
 # Warming Kafka up takes most of the time, so the part clients runs it only for the everyday loads.
-everyday_loads=produce,commit,crowd,micro,fanout,share
+everyday_loads=produce,produce-light,commit,commit-light,crowd,micro,fanout,share
 rarer_loads=acls,quotas,codecs,connect,commit-wide,wide,share-busy,eos,aborted,topics,monitor
 
 # start_kafka_for_clients DIRECTORY starts a broker with ACLs and share groups.
@@ -185,7 +186,7 @@ growth() {
 noise() {
 	local twins=(-baseline "$gateway" -servers 'embedded,baseline-embedded')
 	formats embedded "${twins[@]}" -only 1k,latency -bytes 512000000
-	operations "${twins[@]}" -only produce,fanout
+	operations "${twins[@]}" -only produce,produce-light,fanout
 }
 
 volume() {

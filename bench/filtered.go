@@ -46,7 +46,7 @@ func runFiltered(ctx context.Context, args []string, out io.Writer) error {
 	flags.IntVar(&load.readers, "readers", 24, "number of consumers that read the backlog")
 	flags.DurationVar(&load.duration, "duration", 5*time.Second, "how long the clients begin new requests")
 	flags.Func("batch", "comma-separated bytes of the backlog's batches before compression (default 900000,1000)", positiveNumbers(&sizes))
-	rounds := flags.Int("rounds", 3, "number of rounds")
+	rounds := flags.Int("rounds", 3, roundsHelp)
 	switch err := flags.Parse(args); {
 	case errors.Is(err, flag.ErrHelp):
 		return nil
@@ -56,11 +56,11 @@ func runFiltered(ctx context.Context, args []string, out io.Writer) error {
 		return errors.New("-readers and -rounds must be positive")
 	}
 	programs := programsToCompare(*gateway, *baseline)
-	rep := newReport(programs, *rounds)
+	rep := newReport(programs, fairRounds(*rounds, programs))
 	defer rep.print(out)
 	for _, size := range sizes {
 		load.batchBytes = size
-		for round := range *rounds {
+		for round := range rep.rounds {
 			for _, program := range inTurn(programs, round) {
 				if err := load.measureProgram(ctx, program.shown, rep.sink(program)); err != nil {
 					return err

@@ -74,7 +74,7 @@ func runFormats(ctx context.Context, args []string, out io.Writer) error {
 	flags := flag.NewFlagSet("bench "+formatsCommand, flag.ContinueOnError)
 	server, kafka := d.addServerFlags(flags)
 	flags.Func("only", "comma-separated rows: zstd-1m, zstd-16k, 100b, 1k, latency, transactions, stock-1, stock-12 (default all)", oneOrMore(&d.only, names))
-	flags.IntVar(&d.rounds, "rounds", 3, "number of reported rounds")
+	flags.IntVar(&d.rounds, "rounds", 3, roundsHelp)
 	flags.IntVar(&d.warmup, "warmup", 3, "number of unreported rounds on Kafka")
 	flags.Int64Var(&d.bytes, "bytes", 128<<20, "bytes of record values to write for each row")
 	flags.Int64Var(&d.records, "records", d.records, "maximum number of records to write for each row")
@@ -220,6 +220,9 @@ func zstdBatches(label string, batch int) func(comparison, context.Context, *tar
 		w := zstdWorkload(topic.name, batch, events)
 		t.awaitIdle(ctx)
 		before := fileSizesIn(t.data)
+		if err := warmMemory(ctx, t, d.options, bytes); err != nil {
+			return err
+		}
 		produced, stored, err := fill(ctx, t, topic, franzClient{}, w, int64(len(events)), 1)
 		if err != nil {
 			return err

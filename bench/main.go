@@ -42,6 +42,8 @@ import (
 
 const diskCommand = "disk"
 
+const roundsHelp = "number of reported rounds; more than one is rounded up to a multiple of the number of servers"
+
 // letters name the targets.
 var letters = []string{"A", "B", "C"}
 
@@ -77,6 +79,13 @@ type options struct {
 	acks       []string
 	batch      int           // bytes
 	rest       time.Duration // before memory is read, and before an overload
+	unreported bool          // the round only warms a server up
+}
+
+// forWarmUp returns the options of an unreported round.
+func (o options) forWarmUp() options {
+	o.unreported = true
+	return o
 }
 
 func defaults() options {
@@ -120,7 +129,7 @@ func run(ctx context.Context, args []string) error {
 	jsonFile := flags.String("json", "", "also write the results to this file as JSON")
 	startA := flags.String("start-a", "", "command that starts server A, for startup")
 	startB := flags.String("start-b", "", "command that starts server B")
-	flags.IntVar(&o.rounds, "rounds", o.rounds, "number of reported rounds of each measurement on each server")
+	flags.IntVar(&o.rounds, "rounds", o.rounds, roundsHelp)
 	flags.IntVar(&o.warmup, "warmup", o.warmup, "number of unreported rounds before the reported ones; idle and startup have none")
 	flags.Int64Var(&o.bytes, "bytes", o.bytes, "bytes of record values to write per topic, for throughput and stock")
 	flags.Int64Var(&o.records, "records", o.records, "maximum number of records to write per topic, for throughput")
@@ -174,6 +183,7 @@ func run(ctx context.Context, args []string) error {
 		}
 	}
 
+	o.rounds = fairRounds(o.rounds, targets)
 	rep := newReport(targets, o.rounds)
 	for _, m := range chosen {
 		if err = m.runRounds(ctx, o, rep, os.Stderr); err != nil {

@@ -64,7 +64,7 @@ func choose(only string) ([]measurement, error) {
 // visits each of the report's targets once. Warm-up rounds let a server with a JIT
 // compiler, such as Kafka, reach its steady speed; their results are discarded.
 func (m measurement) runRounds(ctx context.Context, o options, rep *report, progress io.Writer) error {
-	round := func(label string, number int, sinkFor func(*target) sink) error {
+	round := func(label string, number int, o options, sinkFor func(*target) sink) error {
 		for _, t := range inTurn(rep.targets, number) {
 			t.find()
 			fmt.Fprintf(progress, "%s, %s, %s (%s)\n", m.name, label, t.name, t.shown)
@@ -83,12 +83,12 @@ func (m measurement) runRounds(ctx context.Context, o options, rep *report, prog
 		warmup = 0
 	}
 	for i := range warmup {
-		if err := round(fmt.Sprintf("warm-up %d", i+1), 0, discard); err != nil {
+		if err := round(fmt.Sprintf("warm-up %d", i+1), 0, o.forWarmUp(), discard); err != nil {
 			return err
 		}
 	}
 	for i := range o.rounds {
-		if err := round(fmt.Sprintf("round %d", i+1), i, rep.sink); err != nil {
+		if err := round(fmt.Sprintf("round %d", i+1), i, o, rep.sink); err != nil {
 			return err
 		}
 	}
@@ -97,10 +97,3 @@ func (m measurement) runRounds(ctx context.Context, o options, rep *report, prog
 
 // discard returns a sink that drops a target's results.
 func discard(*target) sink { return func(string, string, float64) {} }
-
-// inTurn returns the order of the targets in a round. Each round begins with another, because the
-// first often gets fresh pages of memory, which are slow in a virtual machine.
-func inTurn(targets []*target, round int) []*target {
-	first := round % len(targets)
-	return slices.Concat(targets[first:], targets[:first])
-}

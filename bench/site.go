@@ -88,7 +88,9 @@ func (s *site) clients(n int, prepare func(i int, c *conn) (step, error)) ([]ste
 func sending(c *conn, req kmsg.Request) step { return func() error { return c.do(req) } }
 
 // single returns the only operation of a load, which each step performs once.
-func single(name string, steps ...step) []operation { return []operation{{name, steps, 1}} }
+func single(name string, steps ...step) []operation {
+	return []operation{{name: name, steps: steps, perStep: 1}}
+}
 
 // topic creates a topic, and waits until its partitions respond.
 func (s *site) topic(partitions int) (string, error) {

@@ -44,6 +44,10 @@ func runStock(ctx context.Context, t *target, o options, program string) (float6
 	if err != nil {
 		return 0, err
 	}
+	t.awaitIdle(ctx)
+	if err := warmMemory(ctx, t, o, records*stockValue); err != nil {
+		return 0, err
+	}
 	out, err := producer.Output()
 	if err != nil {
 		return 0, fmt.Errorf("%w: %s", err, out)

@@ -37,6 +37,9 @@ func writeAndRead(ctx context.Context, t *target, o options, c client, w workloa
 	defer topic.drop(ctx)
 	w.topic = topic.name
 	t.awaitIdle(ctx)
+	if err := warmMemory(ctx, t, o, n*int64(w.size)); err != nil {
+		return produced, consumed, err
+	}
 	produced, stored, err := fill(ctx, t, topic, c, w, n, o.clients)
 	if err != nil {
 		return produced, consumed, err

@@ -49,7 +49,7 @@ func runValidated(ctx context.Context, args []string, out io.Writer) error {
 	flags.IntVar(&load.batchBytes, "batch", 900_000, "bytes of a batch before compression")
 	flags.DurationVar(&load.duration, "duration", 10*time.Second, "how long the producers begin new requests")
 	flags.Func("gomaxprocs", "comma-separated values of the gateway's GOMAXPROCS (default 2,96)", positiveNumbers(&cores))
-	rounds := flags.Int("rounds", 3, "number of rounds")
+	rounds := flags.Int("rounds", 3, roundsHelp)
 	switch err := flags.Parse(args); {
 	case errors.Is(err, flag.ErrHelp):
 		return nil
@@ -59,10 +59,10 @@ func runValidated(ctx context.Context, args []string, out io.Writer) error {
 		return errors.New("-producers, -batch and -rounds must be positive")
 	}
 	programs := programsToCompare(*gateway, *baseline)
-	rep := newReport(programs, *rounds)
+	rep := newReport(programs, fairRounds(*rounds, programs))
 	defer rep.print(out)
 	for _, n := range cores {
-		for round := range *rounds {
+		for round := range rep.rounds {
 			for _, program := range inTurn(programs, round) {
 				if err := load.measureProgram(ctx, program.shown, n, rep.sink(program)); err != nil {
 					return err
