@@ -7,7 +7,11 @@
 {{- $type := $values.type | default "LoadBalancer" }}
 {{- $scaleOut := include "gateway.scaleOut" . }}
 {{- /* Clients must reach each active gateway at its own address. Standbys share one. */}}
-{{- range $index := until (ternary 1 (include "gateway.replicas" . | int) (empty $scaleOut)) }}
+{{- $services := 1 }}
+{{- if $scaleOut }}
+  {{- $services = include "gateway.podsWithServices" . | int }}
+{{- end }}
+{{- range $index := until $services }}
 {{- $pod := printf "%s-%d" (include "gateway.name" $) $index }}
 {{- $port := $advertise | replace "$(POD_INDEX)" (toString $index) | regexFind ":[0-9]+$" | trimPrefix ":" | default $target }}
 ---

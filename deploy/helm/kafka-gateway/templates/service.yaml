@@ -50,7 +50,7 @@ spec:
   selector: {{- include "gateway.labels" . | nindent 4 }}
   ports: {{ toJson $servicePorts }}
 {{- if include "gateway.scaleOut" . }}
-{{- range $index := include "gateway.replicas" . | int | until }}
+{{- range $index := include "gateway.podsWithServices" . | int | until }}
 ---
 # The address of one active gateway, which outlives its pod.
 apiVersion: v1
