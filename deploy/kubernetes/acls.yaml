@@ -10,6 +10,9 @@ spec:
       restartPolicy: Never
       automountServiceAccountToken: false
       enableServiceLinks: false
+      # If the chart's values have tolerations or imagePullSecrets, give this Job the same.
+      tolerations: []
+      imagePullSecrets: []
       securityContext: {runAsNonRoot: true, seccompProfile: {type: RuntimeDefault}}
       containers:
         - name: alice-orders
