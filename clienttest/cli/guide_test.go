@@ -146,6 +146,7 @@ func (g *guide) do(command string) string {
 func (g *guide) start() {
 	gateway := exec.Command(filepath.Join(g.path, "kafka-gateway"), "--config", "gateway.yaml")
 	gateway.Dir = g.folder
+	gateway.Env = processtest.Environ(g.t)
 	var log bytes.Buffer
 	gateway.Stderr = &log
 	out, err := gateway.StdoutPipe()

@@ -87,6 +87,7 @@ func TestImageToolsMatchKafkas(t *testing.T) {
 		var stdout, stderr bytes.Buffer
 		cmd := exec.CommandContext(t.Context(), binary)
 		cmd.Args = strings.Fields("kafka-" + line + " --bootstrap-server " + forImage)
+		cmd.Env = processtest.Environ(t)
 		cmd.Stdin = strings.NewReader(input)
 		cmd.Stdout, cmd.Stderr = &stdout, &stderr
 		if err := cmd.Run(); err != nil {

@@ -4,13 +4,13 @@ package compat_test
 
 import (
 	"bytes"
-	"os/exec"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/iggykafka/gateway/core/backend/iggy/iggytest"
 	"github.com/iggykafka/gateway/core/backend/iggy/journal"
+	"github.com/iggykafka/gateway/internal/test/processtest"
 	"github.com/iggykafka/gateway/internal/test/releasetest"
 )
 
@@ -45,7 +45,7 @@ func TestRelease040RefusesAMirrorUntilItIsPromoted(t *testing.T) {
 	t.Parallel()
 	const fixture = "testdata/ee15767d/mirror"
 	old, dir := program{path: releasetest.Build(t, releasetest.V040)}, openEmbedded(t, fixture)
-	out, err := exec.CommandContext(t.Context(), old.path, "--listen=127.0.0.1:0", "--admin.listen=", "--storage.dir="+dir).CombinedOutput()
+	out, err := processtest.Program(old.path).Command(t, "--listen=127.0.0.1:0", "--admin.listen=", "--storage.dir="+dir).CombinedOutput()
 	require.Error(t, err)
 	require.Contains(t, string(out), "written by a newer version")
 	promoted := promoteMirror(t, current(), dir)
@@ -57,7 +57,7 @@ func TestRelease060RefusesTheSharedLogUntilACleanStop(t *testing.T) {
 	const fixture = "testdata/wal/embedded-replay"
 	old, dir := program{path: releasetest.Build(t, releasetest.V060)}, openEmbedded(t, fixture)
 	before := checksums(t, dir)
-	out, err := exec.CommandContext(t.Context(), old.path, "--listen=127.0.0.1:0", "--admin.listen=", "--storage.dir="+dir).CombinedOutput()
+	out, err := processtest.Program(old.path).Command(t, "--listen=127.0.0.1:0", "--admin.listen=", "--storage.dir="+dir).CombinedOutput()
 	require.Error(t, err)
 	require.Contains(t, string(out), "written by a newer version")
 	require.Equal(t, before, checksums(t, dir))

@@ -21,6 +21,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/iggykafka/gateway/internal/test/outputtest"
+	"github.com/iggykafka/gateway/internal/test/processtest"
 )
 
 // process is a gateway that runs as a program.
@@ -40,6 +41,7 @@ var (
 func run(t *testing.T, program string, args ...string) *process {
 	t.Helper()
 	p := &process{cmd: exec.Command(program, args...), log: &sink{}, listeners: map[string]string{}}
+	p.cmd.Env = processtest.Environ(t)
 	p.cmd.Stderr = p.log
 	out, err := p.cmd.StdoutPipe()
 	require.NoError(t, err)

@@ -13,7 +13,6 @@ import (
 	"net/http/httptest"
 	"net/url"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -121,7 +120,7 @@ log: {level: debug, format: json}
 		s["the password of Iggy"], s["the token of Iggy"], filepath.Join(folder, "data"),
 		strings.Replace(traces.URL, "http://", "http://tracer:"+s["the password of the collector"]+"@", 1)))
 
-	dump, err := exec.Command(program, "config", "--config", config).CombinedOutput()
+	dump, err := processtest.Program(program).Command(t, "config", "--config", config).CombinedOutput()
 	require.NoError(t, err, "%s", dump)
 	s.requireNoneIn(t, "config", string(dump))
 
@@ -196,7 +195,7 @@ log: {level: debug, format: json}
 		{"--tracing.endpoint", "htp://tracer:" + s["the password of the collector"] + "@host"},
 		{"--sasl.oauthbearer.jwks", "http://keys:" + s["the password of the collector"] + "@example.com"},
 	} {
-		out, err := exec.Command(program, append([]string{"--config", config}, flags...)...).CombinedOutput()
+		out, err := processtest.Program(program).Command(t, append([]string{"--config", config}, flags...)...).CombinedOutput()
 		require.Error(t, err, "%v: %s", flags, out)
 		s.requireNoneIn(t, strings.Join(flags[:1], " "), string(out))
 	}

@@ -7,8 +7,8 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"regexp"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -49,14 +49,18 @@ func ServeIfChild(main func()) {
 }
 
 // Environ returns the environment for a gateway's process: that of the test, with an empty
-// configuration directory and no variable that selects a profile. Otherwise a command would act on
-// the cluster in the developer's own profile.
+// configuration directory and without the gateway's own variables. Otherwise the process could act on
+// the developer's own cluster or data directory.
 func Environ(t testing.TB) []string {
-	environ := slices.DeleteFunc(os.Environ(), profileVariable.MatchString)
+	environ := slices.DeleteFunc(os.Environ(), isGatewayVariable)
 	return append(environ, "XDG_CONFIG_HOME="+t.TempDir())
 }
 
-var profileVariable = regexp.MustCompile(`^KAFKA_GATEWAY_(\w+_)?PROFILE=`)
+// isGatewayVariable reports whether NAME=VALUE is meant for the gateway, and not for its tests.
+func isGatewayVariable(entry string) bool {
+	name, ours := strings.CutPrefix(entry, "KAFKA_GATEWAY_")
+	return ours && !strings.HasPrefix(name, "TEST_")
+}
 
 // Command returns a command that runs the program. Its standard input stays open and empty.
 func (p Program) Command(t testing.TB, args ...string) *exec.Cmd {
