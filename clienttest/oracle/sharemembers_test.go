@@ -113,7 +113,7 @@ func shareMemberSteps() []step {
 func groupConfigSteps(group string) []step {
 	var steps []step
 	for _, setting := range strings.Fields(`
-		share.session.timeout.ms=1000 share.heartbeat.interval.ms=0 share.record.lock.duration.ms=999 share.record.lock.duration.ms=60001
+		share.session.timeout.ms=1000 share.heartbeat.interval.ms=0 share.record.lock.duration.ms=999 share.record.lock.duration.ms=3600001
 		share.delivery.count.limit=1 share.delivery.count.limit=11 share.delivery.count.limit=10
 		share.partition.max.record.locks=99 share.partition.max.record.locks=4001 share.renew.acknowledge.enable=no
 		share.isolation.level=all share.isolation.level=read_committed share.assignment.interval.ms=-1 share.assignment.interval.ms=15001

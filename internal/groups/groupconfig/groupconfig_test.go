@@ -30,6 +30,7 @@ func TestValidate(t *testing.T) {
 	for message, v := range map[string]Values{
 		"share.delivery.count.limit must be in the range 2 to 10 inclusive.": {"share.delivery.count.limit": "11"},
 		"Value must be at least 1000":                                        {"share.record.lock.duration.ms": "999"},
+		"must be in the range 1000 to 3600000 inclusive.":                    {"share.record.lock.duration.ms": "3600001"},
 		"must be one of: read_committed, read_uncommitted":                   {"share.isolation.level": "all"},
 		"must not start with '__'":                                           {"errors.deadletterqueue.topic.name": "__dead"},
 		"streams.session.timeout.ms must be in the range":                    {"streams.session.timeout.ms": "1000"},

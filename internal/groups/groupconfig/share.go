@@ -8,9 +8,10 @@ import (
 	"time"
 )
 
-// The configs of share groups, besides [ShareTimeouts]. Kafka's shortest lock is 15 seconds.
+// The configs of share groups, besides [ShareTimeouts]. By default, Kafka allows locks of 15 to 60 seconds, and its operator
+// can widen that range. The gateway has no such setting, and librdkafka cannot renew a lock, so a lock may last up to an hour.
 var (
-	ShareLockDuration       = millis("share.record.lock.duration.ms", "Time for which a member holds an acquired record.", 30_000, limits{1000, 1000, 60_000})
+	ShareLockDuration       = millis("share.record.lock.duration.ms", "Time for which a member holds an acquired record.", 30_000, limits{1000, 1000, 3_600_000})
 	ShareDeliveryLimit      = number("share.delivery.count.limit", "Maximum number of deliveries of a record.", 5, limits{2, 2, 10})
 	ShareMaxLocks           = number("share.partition.max.record.locks", "Maximum number of records in flight in one partition.", 2000, limits{100, 100, 4000})
 	ShareRenewEnabled       = boolean("share.renew.acknowledge.enable", "Whether members may renew their locks.", true)

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/google/uuid"
@@ -147,13 +148,7 @@ func TestLocksEndByTimeoutAndWithTheConnection(t *testing.T) {
 	f.acquires("[{{0 0} 1}]")
 	f.acquires("[{{0 0} 2}]")
 
-	f = newFixture(t, nil)
-	f.deps.Config = func(string) Config {
-		cfg := ConfigOf(nil)
-		cfg.LockDuration = time.Hour
-		return cfg
-	}
-	f.restart()
+	f = newFixture(t, groupconfig.Values{"share.record.lock.duration.ms": "3600000"})
 	conn, disconnect := context.WithCancel(t.Context())
 	_, err := f.Sessions.Open(conn, context.Background(), member, nil)
 	require.NoError(t, err)
@@ -167,6 +162,18 @@ func TestLocksEndByTimeoutAndWithTheConnection(t *testing.T) {
 	require.Equal(t, "[{{0 0} 2}]", fmt.Sprint(acquired))
 	_, err = f.Sessions.Continue(member, 1, nil, nil)
 	require.ErrorIs(t, err, kerr.ShareSessionNotFound)
+}
+
+func TestALockMayLastAnHour(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := newFixture(t, groupconfig.Values{"share.record.lock.duration.ms": "3600000"})
+		f.produce("a", "b")
+		f.acquires("[{{0 1} 1}]")
+		time.Sleep(time.Hour - time.Second)
+		require.Empty(t, f.fetch(0).Acquired)
+		require.NoError(t, f.ack(0, 0, window.Accept))
+		f.acquires("[{{1 1} 2}]")
+	})
 }
 
 func TestFollowsTheLog(t *testing.T) {

@@ -153,6 +153,7 @@ func TestPlanNamesWhatTheTargetWillRefuse(t *testing.T) {
 	t.Run("nothing", func(t *testing.T) {
 		p := orders(t)
 		shareGroup(p)
+		p.configureGroup("workers", "share.record.lock.duration.ms", "3600000")
 		p.source.Commit(t, "billing", "orders", 0, 1)
 		p.configureGroup("billing", "consumer.session.timeout.ms", "50000")
 		for range 2 {
