@@ -121,10 +121,11 @@ func (d *deadLetters) move(ctx context.Context, p *partition) bool {
 			finished := window.Range{First: l.First, Last: min(l.Last, last)}
 			w.DeadLettered(finished)
 			switch {
-			case l.Rejected: // a member has decided that
+			case refused && l.Rejected:
+				d.losses.dropRejected(p.key, finished)
 			case refused:
 				d.losses.drop(p.key, finished)
-			default:
+			case !l.Rejected:
 				d.losses.deadLetter(finished)
 			}
 		}

@@ -30,9 +30,10 @@ const (
 type lossKind string
 
 const (
-	lostRecords lossKind = "a share group has dropped records that reached share.delivery.count.limit, and no dead-letter topic has them"
-	lostCopies  lossKind = "dead letters lack the key, value and headers of their records, which are too large; check max.message.bytes of the dead-letter topic"
-	lostHeaders lossKind = "dead letters lack the headers of their records, which are too large; check max.message.bytes of the dead-letter topic"
+	lostRecords    lossKind = "a share group has dropped records that reached share.delivery.count.limit, and no dead-letter topic has them"
+	lostRejections lossKind = "a share group has dropped records that a member rejected, because its dead-letter topic cannot take them"
+	lostCopies     lossKind = "dead letters lack the key, value and headers of their records, which are too large; check max.message.bytes of the dead-letter topic"
+	lostHeaders    lossKind = "dead letters lack the headers of their records, which are too large; check max.message.bytes of the dead-letter topic"
 )
 
 // loss is one line of the log.
@@ -62,7 +63,8 @@ type losses struct {
 func newLosses(topics backend.Topics, log *zap.Logger) *losses {
 	l := &losses{topics: topics, log: log, wake: make(chan struct{}, 1)}
 	atLimit := l.metrics.Counters("share_delivery_limit_records_total",
-		"Records that reached a share group's delivery limit. The outcome is dead_letter if a dead-letter topic took them, and dropped otherwise.", "outcome")
+		"Records that reached a share group's delivery limit. The outcome is dead_letter if a dead-letter topic took them, and dropped otherwise. "+
+			"A rejected record also counts as dropped if its group names a dead-letter topic that cannot take it.", "outcome")
 	// Both series exist from the start, or Prometheus would not see the first increase.
 	l.dropped = atLimit.WithLabelValues("dropped")
 	l.deadLettered = atLimit.WithLabelValues("dead_letter")
@@ -75,6 +77,12 @@ func (l *losses) drop(k key, ranges ...window.Range) {
 		l.dropped.Add(float64(r.Len()))
 		l.add(k, lostRecords, r)
 	}
+}
+
+// dropRejected reports records that a member has rejected, and whose dead letters were refused.
+func (l *losses) dropRejected(k key, r window.Range) {
+	l.dropped.Add(float64(r.Len()))
+	l.add(k, lostRejections, r)
 }
 
 // deadLetter counts records that have reached the delivery limit, and whose dead letters are stored.

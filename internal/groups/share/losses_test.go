@@ -61,9 +61,6 @@ func TestRecordsAtTheDeliveryLimitLeaveATrace(t *testing.T) {
 						require.NoError(t, err)
 						useUpDelivery(f, f.fetch(time.Minute))
 					}
-					f.produce("rejected")
-					f.acquires("[{{2 2} 1}]")
-					require.NoError(t, f.ack(2, 2, window.Reject))
 					time.Sleep(time.Second)
 
 					require.Equal(t, dropped, testutil.ToFloat64(f.losses.dropped))
@@ -76,6 +73,33 @@ func TestRecordsAtTheDeliveryLimitLeaveATrace(t *testing.T) {
 				})
 			})
 		}
+	}
+}
+
+func TestRejectedRecordsAreDroppedOnlyIfTheirDeadLettersFail(t *testing.T) {
+	for deadLetterTopic, dropped := range map[string]float64{"": 0, "dlq.jobs": 0, "dlq.missing": 2, "dlq.disabled": 2, "unprefixed": 2} {
+		t.Run(deadLetterTopic, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				f := newFixture(t, groupconfig.Values{"errors.deadletterqueue.topic.name": deadLetterTopic})
+				f.createTopic("dlq.jobs", map[string]string{deadLetterEnable: "true"})
+				f.createTopic("unprefixed", map[string]string{deadLetterEnable: "true"})
+				f.createTopic("dlq.disabled", nil)
+				logs := f.observeLog()
+				f.produce("a", "b")
+				f.acquires("[{{0 1} 1}]")
+				require.NoError(t, f.ack(0, 1, window.Reject))
+				time.Sleep(time.Second)
+
+				require.Equal(t, dropped, testutil.ToFloat64(f.losses.dropped))
+				require.Zero(t, testutil.ToFloat64(f.losses.deadLettered))
+				if dropped > 0 {
+					require.Equal(t, []string{"g jobs/0 0-1 (2)"}, lossLines(logs, lostRejections))
+					require.Empty(t, lossLines(logs, lostRecords))
+				} else {
+					require.Empty(t, logs.All())
+				}
+			})
+		})
 	}
 }
 
