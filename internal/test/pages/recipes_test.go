@@ -41,6 +41,7 @@ func checkRecipes(t *testing.T, binary string) {
 		"trim to the lowest commit": checkTrimToCommits,
 		"add partitions":            checkAddedPartitions,
 		"replay and skip":           checkResets,
+		"run jobs again":            checkJobRecipes,
 		"leave Iggy":                checkLeavingIggy,
 		"revoke access":             checkRevocation,
 	} {
