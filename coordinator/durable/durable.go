@@ -32,6 +32,7 @@ type Coordinator struct {
 	// of waiting for the groups to load.
 	hostedElsewhere atomic.Bool
 
+	started   atomic.Bool            // Start has been called
 	ready     atomic.Bool            // the groups are loaded
 	loadError atomic.Pointer[string] // the last load error
 	saveError atomic.Pointer[error]  // set if the last save failed; further failures are not logged
@@ -53,6 +54,8 @@ var (
 // The caller must call [Coordinator.Start], also if it passes the coordinator to gatewaytest.Coordinator.
 // Until then, requests get COORDINATOR_LOAD_IN_PROGRESS, which clients retry silently, and Describe and List
 // block. [Module] and [Candidate] start and stop their coordinator themselves.
+//
+// In a gateway, store comes from gateway.Ledger(). A test can pass a coordinatortest.Ledger.
 func New(cfg coordinator.Config, store coordinator.Ledger, log *zap.Logger, opts ...host.Option) *Coordinator {
 	cfg.RetainClientIdentity = cfg.RetainClientIdentity.Or(coordinator.On)
 	c := &Coordinator{cfg: cfg, store: store, log: log, shutDown: func() {}, loaded: make(chan struct{})}
@@ -110,8 +113,17 @@ const startTimeout = 10 * time.Second
 // loaded, the first attempt fails, startTimeout elapses or ctx ends; loading
 // continues in the background. An unreachable metadata store is not an error,
 // because the gateway can still serve requests that need no groups. Start fails
-// only if a group was saved by a newer version of the gateway.
+// if a group was saved by a newer version of the gateway.
+//
+// A coordinator runs only once, so Start also fails after an earlier Start or Stop.
+// To restart, call [New] again with the same ledger.
 func (c *Coordinator) Start(ctx context.Context) error {
+	if c.ctx.Err() != nil {
+		return errors.New("the coordinator has been stopped; create a new one with the same ledger")
+	}
+	if !c.started.CompareAndSwap(false, true) {
+		return errors.New("the coordinator has already been started")
+	}
 	c.hostedElsewhere.Store(false)
 	firstAttempt := make(chan error, 1)
 	c.tasks.Go(func() { c.run(firstAttempt) })

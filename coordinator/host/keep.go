@@ -107,8 +107,13 @@ func (c *Host) Reset() {
 	c.listings.changed()
 }
 
-// Run starts the timers of persistent groups, which expire sessions and rebalances.
-func (c *Host) Run() { c.setRunning(true) }
+// Run starts the timers of persistent groups, which expire sessions and rebalances. Without
+// [WithPersistence], it does nothing.
+func (c *Host) Run() {
+	if c.persister != nil {
+		c.setRunning(true)
+	}
+}
 
 // setRunning starts or stops the timers of all groups.
 func (c *Host) setRunning(running bool) {
@@ -121,8 +126,11 @@ func (c *Host) setRunning(running bool) {
 }
 
 // Close stops all timers and waits for in-flight saves. If ctx ends first, it cancels them.
-// Nothing is saved afterwards.
+// Nothing is saved afterwards. Without [WithPersistence], it does nothing.
 func (c *Host) Close(ctx context.Context) {
+	if c.persister == nil {
+		return
+	}
 	c.setRunning(false)
 	p := c.persister
 	p.mu.Lock()
