@@ -19,7 +19,8 @@
 //
 //	app.Main(gateway.Admin(), gateway.Core(), gateway.Handlers(), mycoordinator.Module, gateway.Backend(), gateway.Registry())
 //
-// Add jsonschema.Module and schemaregistry.Module to keep the two plugins that validate records.
+// Add [Ledger] if that coordinator saves its groups, as durable.Module does. Add jsonschema.Module and
+// schemaregistry.Module to keep the two plugins that validate records.
 //
 // To write a plugin, begin with [github.com/iggykafka/gateway/plugin], which also lists the other packages
 // that are meant for plugins.
@@ -167,6 +168,9 @@ func Core() fx.Option {
 
 // Security returns TLS, the SASL mechanisms, authorizers, quotas and the audit log.
 // The configuration selects which of them are used, and each is optional.
+//
+// [Core] includes this, so do not list both. A program that lists only some of these modules takes
+// server.Module, dispatch.Module and telemetry.Module in the place of Core, and loses the rest of Core.
 func Security() fx.Option {
 	return fx.Options(
 		authorizer.Module, acls.Candidate, iggypermissions.Candidate,
@@ -253,16 +257,26 @@ func Handlers(opts ...Option) fx.Option {
 }
 
 // Coordinator returns the group coordinators, of which groups.coordinator selects
-// one. The durable one saves its groups in the backend, through coordinator.Ledger.
+// one. It includes [Ledger], through which the durable one saves its groups.
 //
 // To use another, leave this out and list a module that provides a
-// coordinator.Coordinator, such as memory.Module. A gateway needs exactly one.
+// coordinator.Coordinator, such as memory.Module, or durable.Module with [Ledger].
+// A gateway needs exactly one. Plugins cannot decorate a coordinator that is listed in this way.
 func Coordinator() fx.Option {
-	return fx.Options(chosencoordinator.Module, fx.Provide(coordinators.Ledger),
+	return fx.Options(chosencoordinator.Module, Ledger(),
 		memory.Candidate,
 		durable.Candidate,
 	)
 }
+
+// Ledger returns the module that provides the coordinator.Ledger, with which a coordinator saves
+// its groups in the backend and expires their offsets. [Coordinator] includes it, so list it only
+// with a module that takes the place of Coordinator, such as durable.Module.
+//
+// Do not provide the backend itself as the ledger, although it has the methods. After a change from a
+// coordinator that saves no groups, the backend would expire the old offsets of groups that are
+// still in use. This ledger first waits for one groups.offsets_retention.
+func Ledger() fx.Option { return fx.Provide(coordinators.Ledger) }
 
 // Backend returns the storage for topics, records and committed offsets.
 // storage.backend selects local files, memory or an Apache Iggy server. The

@@ -66,7 +66,8 @@ func (g *Gateway) Stop() {
 
 // Restart stops the gateway if it is running, and starts it again. The constructors of its modules
 // run again, so it forgets whatever a restarted process would, such as the members of groups on the
-// memory coordinator.
+// memory coordinator. A value that the test has passed in is not created again, so a coordinator
+// from [Coordinator] keeps its members.
 func (g *Gateway) Restart() {
 	g.t.Helper()
 	g.Stop()

@@ -84,13 +84,14 @@ func Plugins(modules ...fx.Option) fx.Option {
 // Coordinator replaces the gateway's group coordinator with c, also in a list that [Plugins] gives. Plugins
 // can still wrap c with their decorators, and an fx.Decorate gets the result.
 //
-// The gateway neither configures, starts nor stops c. With a real coordinator, the test must do that, as the
-// example shows:
+// The gateway neither configures, starts nor stops c, and [Gateway.Restart] leaves its groups as they are.
+// That matters for a real coordinator, as the example shows:
 //
 //   - The gateway's groups settings do not reach c. With coordinator.DefaultConfig(), each new group waits
 //     three seconds for more members, so set InitialRebalanceDelay to zero.
 //   - Call Start on a coordinator from durable.New, and Stop after the gateway has stopped. Without Start, it
 //     never loads its groups, and clients wait or retry for ever without an error.
+//   - A coordinator from memory.New needs neither a start nor a stop.
 //
 // To use the built-in durable coordinator unchanged, it is simpler to set Groups.Coordinator to "durable" with
 // [Config].

@@ -2,6 +2,7 @@ package gatewaytest_test
 
 import (
 	"context"
+	"fmt"
 	"net"
 	"strconv"
 	"testing"
@@ -68,7 +69,7 @@ type failing struct {
 }
 
 func (f *failing) Fatalf(format string, args ...any) {
-	f.fatal = format
+	f.fatal = fmt.Sprintf(format, args...)
 	panic(f) // Fatalf does not return
 }
 
@@ -79,7 +80,7 @@ func TestOptionsInsideOptionsAreRefused(t *testing.T) {
 	require.PanicsWithValue(t, f, func() {
 		gatewaytest.Start(f, fx.Options(gatewaytest.Config(func(*app.Config) {})))
 	})
-	require.Equal(t, "gatewaytest: cannot build the gateway: %v", f.fatal)
+	require.Regexp(t, "^gatewaytest: cannot build the gateway: .*not inside other options", f.fatal)
 }
 
 // Each listener points its clients to itself.

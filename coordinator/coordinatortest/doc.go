@@ -2,7 +2,10 @@
 //
 //   - [Fake] is a coordinator with scripted results, for handler tests.
 //
-//   - [Module] puts any coordinator into a gateway under test.
+//   - [Ledger] stores the groups of a durable coordinator in memory.
+//
+//   - [Module] provides a coordinator to a gateway whose parts a test lists itself. To put one into a
+//     gateway from gatewaytest.Start, use gatewaytest.Coordinator.
 //
 //   - [Conform] is the suite that every coordinator must pass.
 //

@@ -24,7 +24,10 @@ type Params struct {
 }
 
 // Module provides the durable coordinator, regardless of the setting groups.coordinator.
-// It needs a coordinator.Config, a coordinator.Ledger and a logger.
+// It needs a coordinator.Config, a coordinator.Ledger and a logger. In the place of
+// gateway.Coordinator(), list it with gateway.Ledger() or with a ledger of your own:
+//
+//	app.Main(gateway.Admin(), gateway.Core(), gateway.Handlers(), durable.Module, gateway.Ledger(), gateway.Backend(), gateway.Registry())
 var Module = fx.Module("durable", fx.Provide(func(p Params, plugins host.Plugins) (coordinator.Coordinator, error) {
 	options, err := plugins.Options(p.Config)
 	if err != nil {
@@ -34,7 +37,7 @@ var Module = fx.Module("durable", fx.Provide(func(p Params, plugins host.Plugins
 }))
 
 // Candidate offers the durable coordinator as a choice for the setting groups.coordinator.
-// The coordinator is created only if that setting is "durable".
+// The coordinator is created only if that setting is "durable". It needs the same as [Module].
 var Candidate = fx.Provide(func(p Params, plugins host.Plugins) (chosen.Out, error) {
 	options, err := plugins.Options(p.Config)
 	return chosen.Out{Candidate: chosen.Candidate{

@@ -10,7 +10,9 @@ import (
 
 // Module provides the memory coordinator, regardless of groups.coordinator. It needs a
 // coordinator.Config. The gateway's fx options must provide exactly one coordinator, so this module
-// cannot be combined with another that provides one.
+// takes the place of gateway.Coordinator():
+//
+//	app.Main(gateway.Admin(), gateway.Core(), gateway.Handlers(), memory.Module, gateway.Backend(), gateway.Registry())
 var Module = fx.Module("memory", fx.Provide(func(cfg coordinator.Config, plugins host.Plugins) (coordinator.Coordinator, error) {
 	options, err := plugins.Options(cfg)
 	if err != nil {
