@@ -63,10 +63,12 @@ max_connections_per_address: 0
 # limit the rate per IP address, use quotas.connection_creation_rate.
 connection_rate: 0
 
-# How long a new connection has to send its first complete request, including
-# any TLS handshake and authentication, before it is closed (default 30s).
-# Without SASL, it is extended while the request keeps arriving at 8 KiB/s or
-# more.
+# How long a new connection has for any TLS handshake and SASL authentication
+# before it is closed (default 30s). It also limits the wait for the first byte
+# from a trusted proxy, or on a listener that advertises from:http. Without
+# SASL, a connection may then be silent for idle_timeout. Its first request gets
+# this timeout anew, counted from its first byte and extended while it keeps
+# arriving at 8 KiB/s or more.
 first_request_timeout: 30s
 
 # How long a connection may be idle, with no request in flight or arriving,

@@ -55,10 +55,12 @@ type Config struct {
 	// connections wait. To limit the rate per IP address, use
 	// quotas.connection_creation_rate.
 	ConnectionRate float64 `koanf:"connection_rate"`
-	// FirstRequestTimeout is how long a new connection has to send its first complete
-	// request, including any TLS handshake and authentication, before it is closed
-	// (default 30s). Without SASL, it is extended while the request keeps arriving at
-	// 8 KiB/s or more.
+	// FirstRequestTimeout is how long a new connection has for any TLS handshake and
+	// SASL authentication before it is closed (default 30s). It also limits the wait
+	// for the first byte from a trusted proxy, or on a listener that advertises
+	// from:http. Without SASL, a connection may then be silent for idle_timeout. Its
+	// first request gets this timeout anew, counted from its first byte and extended
+	// while it keeps arriving at 8 KiB/s or more.
 	FirstRequestTimeout time.Duration `koanf:"first_request_timeout"`
 	// IdleTimeout is how long a connection may be idle, with no request in flight or
 	// arriving, before it is closed (default 10m).

@@ -375,12 +375,13 @@ func (c *conn) frame(t *turn, size int) (err error) {
 }
 
 // await waits for a request's first byte, indefinitely while another is in
-// flight.
+// flight. Without SASL, a new connection is idle like any other, because some
+// clients connect long before their first request, and never reconnect.
 func (c *conn) await() error {
 	c.socket.reading = progress{}
 	for {
 		c.loggedIn()
-		if !c.begun {
+		if c.awaitsLogin() {
 			c.socket.readBy = c.opened.Add(c.s.cfg.FirstRequestTimeout)
 		} else if c.state.Load() > idle {
 			c.socket.readBy = time.Now().Add(c.s.cfg.IdleTimeout)
@@ -392,7 +393,7 @@ func (c *conn) await() error {
 		switch {
 		case !errors.Is(err, os.ErrDeadlineExceeded):
 			return err
-		case !c.begun && c.firstRequestDue():
+		case c.awaitsLogin() && c.firstRequestDue():
 			return errFirstRequestTimeout
 		case c.state.Load() == idle && c.age()-time.Duration(c.idleSince.Load()) >= c.s.cfg.IdleTimeout:
 			return errIdleTimeout
@@ -400,11 +401,14 @@ func (c *conn) await() error {
 	}
 }
 
-// readWithin sets the read deadline for a request of size bytes. The first
-// request has its own deadline.
+// readWithin sets the read deadline for a request of size bytes, whose first byte
+// arrived at began. Until a client has authenticated, the deadline of await stays.
 func (c *conn) readWithin(began time.Time, size int) {
-	if c.begun {
+	switch {
+	case c.begun:
 		c.socket.readBy = began.Add(c.s.cfg.ReadTimeout + perMiB(size))
+	case !c.awaitsLogin():
+		c.socket.readBy = began.Add(c.s.cfg.FirstRequestTimeout)
 	}
 }
 

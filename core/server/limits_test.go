@@ -69,6 +69,27 @@ func TestConnectionsOfAnAddress(t *testing.T) {
 	})
 }
 
+// Connections that wait for their first use do not lock a new client out.
+func TestClientGetsInWhileSilentConnectionsHoldAllSlots(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		r := pipesWith(t, nil, func(c *Config) { c.MaxConnections = 3 }, newParked().handlers()...)
+		oldest := r.pipe()
+		time.Sleep(time.Minute)
+		others := []*client{r.pipe(), r.pipe()}
+		time.Sleep(5 * time.Minute)
+		require.Equal(t, 3, r.connections())
+
+		newcomer := r.pipe()
+		oldest.expectClosed()
+		r.closed("displaced", 1)
+		for _, c := range append(others, newcomer) {
+			c.ask(quick(0), 4)
+			c.Close()
+		}
+	})
+}
+
 // At max_connections, a new client evicts the connection that has been silent for longest, and
 // for at least 5 s. A connection that has sent a request is never evicted.
 func TestSilenceIsDisplaced(t *testing.T) {

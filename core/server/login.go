@@ -26,8 +26,8 @@ const (
 )
 
 // secure runs the transport handshake and creates the SASL session, if the
-// listener requires them. The handshake, authentication and the first request
-// share first_request_timeout.
+// listener requires them. The handshake and authentication share
+// first_request_timeout, counted from the accept.
 func (c *conn) secure() error {
 	by := c.opened.Add(c.s.cfg.FirstRequestTimeout)
 	if t := c.listener.transport; t != nil {
@@ -191,7 +191,7 @@ func (c *conn) lease() guard.Lease {
 	return c.s.budget.LeaseAbove(freeMemory)
 }
 
-// firstRequestDue reports whether first_request_timeout has elapsed.
+// firstRequestDue reports whether first_request_timeout has elapsed since the accept.
 func (c *conn) firstRequestDue() bool {
 	return c.age() >= c.s.cfg.FirstRequestTimeout
 }

@@ -28,19 +28,35 @@ func (c *client) closedAfter() time.Duration {
 	return time.Since(began)
 }
 
-// A client that says nothing, or says it too slowly.
+// Without SASL, a connection may wait for its first use as long as for any other.
+func TestNewConnectionIsIdle(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		r := pipes(t, nil, dispatchtest.Heartbeat(nil))
+		require.Equal(t, 10*time.Minute, r.pipe().closedAfter())
+		r.closed("idle_timeout", 1)
+
+		late := r.pipe()
+		time.Sleep(9 * time.Minute)
+		late.ask(kmsg.NewPtrHeartbeatRequest(), 4)
+		require.Equal(t, 10*time.Minute, late.closedAfter())
+		r.closed("idle_timeout", 2)
+	})
+}
+
+// The first request has first_request_timeout from its first byte, however late that comes.
 func TestFirstRequestTimeout(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		r := pipes(t, nil, dispatchtest.Heartbeat(nil))
-		require.Equal(t, 30*time.Second, r.pipe().closedAfter())
-		r.closed("first_request_timeout", 1)
-
-		slow := r.pipe()
-		trickled := slow.trickle(frame(kmsg.NewPtrHeartbeatRequest(), 4, 1), 8*time.Second)
-		require.Equal(t, 30*time.Second, slow.closedAfter())
-		r.closed("first_request_timeout", 2)
-		require.Equal(t, 4, <-trickled)
+		for i, silence := range []time.Duration{0, 10*time.Minute - time.Second} {
+			slow := r.pipe()
+			time.Sleep(silence)
+			trickled := slow.trickle(frame(kmsg.NewPtrHeartbeatRequest(), 4, 1), 8*time.Second)
+			require.Equal(t, 30*time.Second, slow.closedAfter())
+			r.closed("first_request_timeout", i+1)
+			require.Equal(t, 4, <-trickled)
+		}
 
 		large := r.pipe() // a longer request gets no longer time
 		go large.Write(append(binary.BigEndian.AppendUint32(nil, 100<<20), make([]byte, 1<<20)...))

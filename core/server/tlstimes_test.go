@@ -40,6 +40,19 @@ func (c *client) handshakeTLS() {
 	c.Conn = secured
 }
 
+// The handshake has first_request_timeout from the accept. After it, only a connection that
+// needs no authentication may wait for its first use.
+func TestSilenceOverTLS(t *testing.T) {
+	t.Parallel()
+	for login, allowed := range map[bool]time.Duration{false: 10 * time.Minute, true: 30 * time.Second} {
+		synctest.Test(t, func(t *testing.T) {
+			r := pipesByTLS(t, login, newParked().asks())
+			require.Equal(t, 30*time.Second, r.pipe().closedAfter(), "no handshake")
+			require.Equal(t, allowed, r.pipeTLS().closedAfter())
+		})
+	}
+}
+
 // A valid length followed by too few bytes, or none, times out as on a plaintext connection.
 // No buffer is kept for the missing bytes.
 func TestSilentPrefixesOverTLS(t *testing.T) {
