@@ -35,6 +35,9 @@
 //   - From one address, for all other names: 64.
 //   - For those other names, from all addresses with three recent failures or throttled handshakes: 256.
 //
+// OAUTHBEARER has its own slots in the first three limits, so that refused tokens do not use up those of users
+// with a password.
+//
 // A correct client waits only if one of its own limits is used up. Exchanges in progress and re-authentications
 // go first. In the limit of 256 slots, so do addresses that use at most 32. Once the oldest attempt has waited
 // 8 s, the newest is served first, so that some get through.

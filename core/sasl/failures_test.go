@@ -51,6 +51,11 @@ func (m *passwords) Next(ctx context.Context, token []byte) ([]byte, *sasl.Login
 	return nil, nil, &sasl.Refused{User: user}
 }
 
+// oauthTokens is the passwords mechanism under the name of OAUTHBEARER.
+type oauthTokens struct{ *passwords }
+
+func (oauthTokens) Name() string { return "OAUTHBEARER" }
+
 // guessing runs clients against the passwords mechanism, in a synctest bubble.
 type guessing struct {
 	*passwords
@@ -237,6 +242,37 @@ func TestWhatUsesFailureSlots(t *testing.T) {
 			require.False(t, g.attempt(sharedHost, "alice wrong", time.Minute).FailedWithinLimit())
 		}
 		require.Zero(t, g.delay(sharedHost, "alice"))
+	})
+}
+
+// Refused tokens are limited like wrong passwords, but in slots of their own.
+func TestRefusedTokensDelayNoPassword(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		cfg := sasl.DefaultConfig()
+		g := newGuessing(t, cfg, 0)
+		tokens := oauthTokens{&passwords{}}
+		present := func(token string) error {
+			_, err := g.sasl.Verify(t.Context(), security.Requester{Host: sharedHost}, tokens, []byte(token))
+			return err
+		}
+		known := []string{"app1", "app2", "app3"}
+		for _, user := range known {
+			require.NoError(t, present(user+" right"))
+		}
+		require.Zero(t, g.delay(sharedHost, "shipping"))
+
+		for _, user := range append(known, "new1", "new2", "new3") {
+			for range 40 {
+				g.clients.Go(func() { _ = present(user + " wrong") })
+			}
+		}
+		time.Sleep(cfg.MaxFailureDelay / 2)
+		require.EqualValues(t, 64+64, tokens.guesses.Load(), "the slots of known users, and of all others")
+		require.Zero(t, g.delay(sharedHost, "shipping"), "a known user")
+		require.Zero(t, g.delay(sharedHost, "billing"), "a new user")
+		require.Zero(t, g.delay(sharedHost, "app1"), "a name that refused tokens claim")
+		g.clients.Wait()
 	})
 }
 

@@ -24,6 +24,7 @@ const (
 type account struct {
 	source netip.Addr
 	user   uint64 // a hash of the name
+	oauth  bool   // the name is claimed by an OAuth token, and not with a password
 }
 
 // history remembers which IP addresses have recently failed to authenticate, and which accounts

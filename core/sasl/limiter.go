@@ -42,7 +42,7 @@ const (
 //
 //  1. A slot of the account, so that guesses at one user leave slots for the address's other users.
 //  2. A slot of the address. Users that have authenticated from it before have a separate set,
-//     which guesses at other names cannot use up.
+//     which guesses at other names cannot use up. OAUTHBEARER has separate sets too.
 //  3. If the address keeps failing and the user has not authenticated from it before, one of the
 //     slots that all such addresses share.
 type limiter struct {
@@ -61,11 +61,15 @@ type limiter struct {
 	checks           security.Semaphore // a plain semaphore: Take acquires, Give releases
 }
 
-// addressKey selects one of an address's two sets of failure slots: the set for users that have
+// addressKey selects one of an address's sets of failure slots: the set for users that have
 // authenticated from the address before, or the set for all other users.
+//
+// OAUTHBEARER has its own two sets. One change at an identity provider makes the tokens of all its
+// users fail at once, and their retries would otherwise leave no slot for users with a password.
 type addressKey struct {
 	source     netip.Addr
 	knownUsers bool
+	oauth      bool
 }
 
 func newLimiter(c Config, throttled *security.ThrottledAddresses) *limiter {
@@ -80,9 +84,13 @@ func newLimiter(c Config, throttled *security.ThrottledAddresses) *limiter {
 	}
 }
 
-// account identifies a user name as claimed from a host.
-func (l *limiter) account(host, user string) account {
-	return account{security.Source(host), maphash.String(l.seed, user)} // Source: the IP address, or its IPv6 /64
+// account identifies the user that the first token of an exchange claims from a host.
+func (l *limiter) account(host string, m Mechanism, token []byte) account {
+	return account{
+		source: security.Source(host), // the IP address, or its IPv6 /64
+		user:   maphash.String(l.seed, claimedUser(m, token)),
+		oauth:  m.Name() == "OAUTHBEARER",
+	}
 }
 
 // outcome is the result of checking a token. It is undecided if the exchange continues, or if the
@@ -145,7 +153,8 @@ func (c *check) takeFailureSlots(ctx context.Context, known bool, rank security.
 	if err != nil {
 		return err
 	}
-	addressDemand, err := l.addresses.take(ctx, addressKey{source, known}, rank, &c.failureSlots)
+	set := addressKey{source: source, knownUsers: known, oauth: c.account.oauth}
+	addressDemand, err := l.addresses.take(ctx, set, rank, &c.failureSlots)
 	if err != nil {
 		return err
 	}

@@ -289,7 +289,7 @@ func (s *session) next(ctx context.Context, token []byte) (challenge []byte, log
 	ctx, cancel := context.WithTimeout(ctx, stepTimeout)
 	defer cancel()
 	if s.tokens == 1 {
-		s.account = s.sasl.limits.account(s.who.Host, claimedUser(s.mechanism, token))
+		s.account = s.sasl.limits.account(s.who.Host, s.mechanism, token)
 	}
 	// A re-authentication, or a later token of an exchange, has priority in the limiter's queues.
 	check, err := s.sasl.limits.begin(ctx, s.account, s.reauthenticating || s.tokens > 1)
