@@ -3,6 +3,7 @@ package driver
 import (
 	"math/bits"
 	"sync"
+	"sync/atomic"
 
 	iggcon "github.com/apache/iggy/foreign/go/contracts"
 )
@@ -10,8 +11,7 @@ import (
 // maxPooled is the size of the largest request or response whose memory is reused.
 const maxPooled = 16 << 20
 
-// Buffer is reusable memory for the head of a send, or for the response to a poll. After a failed poll it
-// must not be released, because a connection may still read into it.
+// Buffer is reusable memory for the head of a send, or for the response to a poll.
 type Buffer struct {
 	Bytes []byte
 	// Messages are decoded from Bytes.
@@ -21,17 +21,12 @@ type Buffer struct {
 
 var (
 	sendBuffers sync.Pool
-	// pollBuffers has a pool for each power of two of the count, so that a small response
-	// seldom holds a large buffer while it waits for its reader.
-	pollBuffers [33]sync.Pool
+	// pollBuffers has a pool for each power of two of a response's size.
+	pollBuffers [64]sync.Pool
 )
 
 // SendBuffer returns memory for what precedes the runs of a send.
 func SendBuffer() *Buffer { return takeBuffer(&sendBuffers) }
-
-// PollBuffer returns memory for the response to a poll for count messages. Even one message can be
-// large, because the batch format stores a whole batch in it.
-func PollBuffer(count uint32) *Buffer { return takeBuffer(&pollBuffers[bits.Len32(count)]) }
 
 func takeBuffer(pool *sync.Pool) *Buffer {
 	if b, ok := pool.Get().(*Buffer); ok {
@@ -45,4 +40,47 @@ func (b *Buffer) Release() {
 	if cap(b.Bytes) <= maxPooled {
 		b.pool.Put(b)
 	}
+}
+
+// PollMemory provides the buffer for the response to one poll. The zero value is ready for use.
+//
+// The buffer is chosen when the header of the response has arrived, among the buffers of responses
+// of about that size. A poll's count says little about the size, because one message can hold a whole
+// batch, and a poll at the end of a log returns nothing. If polls took their buffers before they waited
+// for a connection, one reader of large records would in time leave a large buffer with each of them.
+// Dropping a large buffer after a small response would prevent that too, but consumers at the end of
+// their logs would then make the reader of a backlog allocate most of its responses.
+type PollMemory struct {
+	// taken is atomic because the goroutines of connections set it.
+	taken atomic.Pointer[Buffer]
+}
+
+// Take returns memory for a response of size bytes. The memory may be too small, and is nil if m is nil.
+//
+// A poll that is repeated calls Take again, while the connection of the failed attempt may still read
+// into the earlier memory. So each call takes another buffer, and leaves the earlier one to the garbage
+// collector.
+func (m *PollMemory) Take(size int64) []byte {
+	if m == nil {
+		return nil
+	}
+	b := takeBuffer(pollPool(size))
+	memory := b.Bytes
+	m.taken.Store(b)
+	return memory
+}
+
+// Holding returns the poll's buffer, which now owns the complete response.
+func (m *PollMemory) Holding(response []byte) *Buffer {
+	b := m.taken.Swap(nil)
+	if b == nil {
+		b = &Buffer{}
+	}
+	b.Bytes = response
+	b.pool = pollPool(int64(len(response)))
+	return b
+}
+
+func pollPool(size int64) *sync.Pool {
+	return &pollBuffers[bits.Len64(uint64(max(size, 0)))]
 }

@@ -44,8 +44,7 @@ type Polled struct {
 
 // Keep returns the result with the buffer that its response was read into. Without messages, it
 // releases the buffer instead.
-func (p Polled) Keep(buf *Buffer, response []byte) Polled {
-	buf.Bytes = response
+func (p Polled) Keep(buf *Buffer) Polled {
 	if len(p.Messages) == 0 {
 		buf.Release()
 		return Polled{Current: p.Current}

@@ -73,8 +73,8 @@ type exchange struct {
 	frame   []byte
 	payload [][]byte
 	number  uint64
-	buf     []byte // optional memory for the response
-	write   bool   // see Request.Write
+	memory  *driver.PollMemory // may be nil
+	write   bool               // see Request.Write
 }
 
 // sentPing is a ping that a request may follow before its response has arrived.
@@ -239,7 +239,7 @@ func (c *Conn) read() error {
 
 // deliver reads the body of the awaited response, and hands the response over.
 func (c *Conn) deliver(in *bufio.Reader, e *exchange, raw []byte, header Header) error {
-	body, err := readBody(in, e.buf, header.BodySize, func() { c.advance(0) })
+	body, err := readBody(in, e.memory.Take(header.BodySize), header.BodySize, func() { c.advance(0) })
 	if err != nil {
 		return readError(err)
 	}

@@ -45,8 +45,8 @@ type Request struct {
 	// Slot. If the slot has another one by now, the request fails with driver.ErrConnectionChanged.
 	Connection uint64
 
-	// Buffer is optional memory for the response. Do not reuse it after an error.
-	Buffer []byte
+	// Memory optionally provides the memory for the response.
+	Memory *driver.PollMemory
 	// Decode optionally reads the body of a successful response, before the connection takes
 	// another request. An error makes the response Undecided. It can run after Do has returned
 	// the context's error.

@@ -238,7 +238,7 @@ func (w *worker) answer(c *Conn, timer *watchdog, call *call) {
 
 // execute sends a request and classifies its result. After an error the connection is closed.
 func (w *worker) execute(c *Conn, timer *watchdog, r *Request) (Response, error) {
-	e := &exchange{frame: r.Frame, payload: r.Payload, number: w.session.Seal(r.Frame), buf: r.Buffer, write: r.Write}
+	e := &exchange{frame: r.Frame, payload: r.Payload, number: w.session.Seal(r.Frame), memory: r.Memory, write: r.Write}
 	response, verdict, err := w.await(c, timer, r, e)
 	if verdict != Answered {
 		c.close(err)

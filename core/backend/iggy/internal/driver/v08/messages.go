@@ -63,12 +63,14 @@ func (d *Driver) Poll(ctx context.Context, t driver.Topic, partition uint32, fro
 	if err := checkNames(t.Stream, t.Name); err != nil {
 		return driver.Polled{}, err
 	}
-	buf := driver.PollBuffer(count)
+	memory := new(driver.PollMemory)
+	var buf *driver.Buffer
 	var polled driver.Polled
 	var damaged error
-	response, err := d.do(ctx, pool.Request{
-		Frame: pollFrame(t, partition, from, count), Name: pool.NamePoll, Lane: d.pollLane(t, from), Buffer: buf.Bytes,
+	_, err := d.do(ctx, pool.Request{
+		Frame: pollFrame(t, partition, from, count), Name: pool.NamePoll, Lane: d.pollLane(t, from), Memory: memory,
 		Decode: func(body []byte) error {
+			buf = memory.Holding(body)
 			if polled, damaged = parsePolled(buf.Messages, body); errors.Is(damaged, driver.ErrPartialMessage) {
 				return nil // the connection is intact
 			}
@@ -81,7 +83,7 @@ func (d *Driver) Poll(ctx context.Context, t driver.Topic, partition uint32, fro
 	if damaged != nil {
 		return driver.Polled{}, driver.Unavailable(damaged)
 	}
-	return polled.Keep(buf, response.Body), nil
+	return polled.Keep(buf), nil
 }
 
 // sendFrame writes the start of a send into b. The bytes of the runs follow it.

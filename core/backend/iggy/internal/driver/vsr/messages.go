@@ -116,15 +116,15 @@ func isUnreadable(err error) bool {
 
 func (d *Driver) poll(ctx context.Context, p partition, from iggcon.PollingStrategy, count uint32) (driver.Polled, error) {
 	request := node.Request{Request: codec.Poll(p.topic.Stream, p.topic.Name, p.id, from, count), Lane: d.pollLane(p.topic, from), Name: pool.NamePoll}
-	buf := driver.PollBuffer(count)
-	request.Buffer = buf.Bytes
+	request.Memory = new(driver.PollMemory)
 	body, err := d.exchange(ctx, p, request)
 	if err != nil {
 		return driver.Polled{}, err
 	}
+	buf := request.Memory.Holding(body)
 	polled, err := d.dialect.DecodePolled(buf.Messages, body)
 	if err != nil {
 		return driver.Polled{}, d.badReply(err)
 	}
-	return polled.Keep(buf, body), nil
+	return polled.Keep(buf), nil
 }

@@ -76,6 +76,21 @@ func TestTimestampsOfOneBatchAreKept(t *testing.T) {
 	})
 }
 
+// Polls with the same count can have responses of any size.
+func TestSmallPollAfterALargeOneHoldsLittleMemory(t *testing.T) {
+	each(t, func(f fixture) {
+		large := f.send(strings.Repeat("x", 1<<20))
+		small := f.send("y")
+		for range 5 {
+			f.read(large)
+			polled, err := f.Poll(f.Context(), topic, 0, iggcon.OffsetPollingStrategy(small), 100)
+			require.NoError(f, err)
+			require.Less(f, cap(polled.Buffer.(*driver.Buffer).Bytes), 4<<10)
+			polled.Release()
+		}
+	})
+}
+
 func TestDeleteSegments(t *testing.T) {
 	each(t, func(f fixture) {
 		segment := strings.Repeat("x", minSegmentSize)

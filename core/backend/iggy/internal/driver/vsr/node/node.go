@@ -63,7 +63,7 @@ type Request struct {
 	codec.Request
 	Lane   pool.Lane
 	Name   pool.Name
-	Buffer []byte
+	Memory *driver.PollMemory
 	Work   time.Duration
 }
 
@@ -74,7 +74,7 @@ func (r Request) Repeatable() bool { return r.ChangesMetadata() && r.Name != Nam
 // Do is pool.Pool.Do.
 func (p *Pool) Do(ctx context.Context, r Request) (Response, error) {
 	response, err := p.Pool.Do(ctx, pool.Request{
-		Frame: sealed(p.dialect.Stamp(r.Request)), Write: r.Command.Operation != frame.Read, Name: r.Name, Lane: r.Lane, Buffer: r.Buffer,
+		Frame: sealed(p.dialect.Stamp(r.Request)), Write: r.Command.Operation != frame.Read, Name: r.Name, Lane: r.Lane, Memory: r.Memory,
 		Repeatable: r.Repeatable(),
 		Payload:    r.Payload, Work: r.Work, Async: true, // the server creates and deletes partitions after it has responded
 	})
