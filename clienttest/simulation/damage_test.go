@@ -48,13 +48,28 @@ func (s *specimen) acceptLoss() bool {
 }
 
 // start returns the log start offset.
-func (s *specimen) start() int64 {
+func (s *specimen) start() int64 { return s.listOffset(-2) }
+
+// end returns the log end offset.
+func (s *specimen) end() int64 { return s.listOffset(-1) }
+
+func (s *specimen) listOffset(timestamp int64) int64 {
 	request := &kmsg.ListOffsetsRequest{Version: 1, ReplicaID: -1, Topics: []kmsg.ListOffsetsRequestTopic{
-		{Topic: s.name, Partitions: []kmsg.ListOffsetsRequestTopicPartition{{Timestamp: -2}}},
+		{Topic: s.name, Partitions: []kmsg.ListOffsetsRequestTopicPartition{{Timestamp: timestamp}}},
 	}}
 	response, err := insist(s, request, func(r *kmsg.ListOffsetsResponse) int16 { return r.Topics[0].Partitions[0].ErrorCode })
-	require.NoError(s.t, err, "unreadable: the start of %s", s.name)
+	require.NoError(s.t, err, "unreadable: the bounds of %s", s.name)
 	return response.Topics[0].Partitions[0].Offset
+}
+
+// readAll reads the whole log, with and without gap markers. Call it before the next write, because
+// only a gap at the end of the log needs a marker or a placeholder.
+func (s *specimen) readAll() {
+	for _, version := range []int16{10, 12} {
+		reader := *s
+		reader.fetchVersion = version
+		reader.read(s.start(), s.end(), 1<<20)
+	}
 }
 
 // damageMessage gives one batch a wrong checksum, half the time the last. All others stay readable,
@@ -93,6 +108,7 @@ func damageMessage(t target) effect {
 			batches = append(batches, damaged)
 		} else {
 			s.acceptLoss()
+			s.readAll()
 		}
 		next := s.write("next")
 		require.GreaterOrEqual(s.t, next.offset, end, "conflict: %s gives an offset twice", s.name)
@@ -124,6 +140,7 @@ func expireSegments(t target) effect {
 	t.run.AwaitWithin(time.Second, "the segment of "+s.name+" to expire", func() bool { return t.run.Iggy.DeleteExpired() > 0 })
 
 	s.afterRecovery(late, func() {
+		s.readAll()
 		if recognized {
 			offset, err := s.produce(retried.bytes)
 			require.NoError(s.t, err, "unwritable: %s", s.name)

@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"hash/crc32"
 	"math"
 	"math/rand/v2"
 	"slices"
@@ -18,6 +19,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/iggykafka/gateway/core/record/recordtest"
+	"github.com/iggykafka/gateway/internal/test/fetchtest"
 	"github.com/iggykafka/gateway/internal/test/sim"
 )
 
@@ -34,11 +36,22 @@ type specimen struct {
 	name string
 	// timeout is how long a request may keep failing.
 	timeout time.Duration
+	// fetchVersion decides whether the reader passes a gap by a marker, or by a placeholder.
+	fetchVersion int16
+	// sent has the records of all Produce requests, acknowledged or not.
+	sent map[content]bool
 
 	transactionalID *string
 	producer        int64
 	epoch           int16
 	sequence        int32
+}
+
+// content identifies a record by the checksums of its key and value.
+type content struct{ key, value uint32 }
+
+func contentOf(r *kgo.Record) content {
+	return content{crc32.ChecksumIEEE(r.Key), crc32.ChecksumIEEE(r.Value)}
 }
 
 // written is an acknowledged batch.
@@ -53,7 +66,10 @@ func (w written) end() int64 { return w.offset + int64(len(w.values)) }
 // newSpecimen takes topic configs as pairs of a name and a value.
 func (r *run) newSpecimen(configs ...string) *specimen {
 	r.specimens++
-	s := &specimen{run: r, name: fmt.Sprint(specimenPrefix, r.specimens), timeout: 30*time.Second + r.plan.Lease}
+	s := &specimen{
+		run: r, name: fmt.Sprint(specimenPrefix, r.specimens), timeout: 30*time.Second + r.plan.Lease,
+		fetchVersion: 12, sent: map[content]bool{},
+	}
 	create := kmsg.CreateTopicsRequestTopic{Topic: s.name, NumPartitions: 1, ReplicationFactor: -1}
 	for pair := range slices.Chunk(append(configs, "max.message.bytes", fmt.Sprint(maxRecordSize)), 2) {
 		create.Configs = append(create.Configs, kmsg.CreateTopicsRequestTopicConfig{Name: pair[0], Value: &pair[1]})
@@ -135,6 +151,11 @@ func (s *specimen) write(values ...string) written {
 }
 
 func (s *specimen) produce(batch []byte, final ...error) (offset int64, _ error) {
+	records, err := fetchtest.Records(batch, 0)
+	require.NoError(s.t, err)
+	for _, r := range records {
+		s.sent[contentOf(r)] = true
+	}
 	request := &kmsg.ProduceRequest{Version: 9, TransactionID: s.transactionalID, Acks: -1, TimeoutMillis: 30_000, Topics: []kmsg.ProduceRequestTopic{
 		{Topic: s.name, Partitions: []kmsg.ProduceRequestTopicPartition{{Records: batch}}},
 	}}
@@ -150,7 +171,7 @@ func (s *specimen) fetch(offset int64, maxBytes int32) (fetched kgo.FetchPartiti
 	partition := kmsg.NewFetchRequestTopicPartition()
 	partition.FetchOffset, partition.PartitionMaxBytes = offset, maxBytes
 	request := kmsg.NewPtrFetchRequest()
-	request.Version, request.IsolationLevel, request.MinBytes, request.MaxWaitMillis = 12, 1, 1, 200
+	request.Version, request.IsolationLevel, request.MinBytes, request.MaxWaitMillis = s.fetchVersion, 1, 1, 200
 	request.Topics = []kmsg.FetchRequestTopic{{Topic: s.name, Partitions: []kmsg.FetchRequestTopicPartition{partition}}}
 	response, err := insist(s, request, func(r *kmsg.FetchResponse) int16 {
 		if r.ErrorCode != 0 {
@@ -161,9 +182,19 @@ func (s *specimen) fetch(offset int64, maxBytes int32) (fetched kgo.FetchPartiti
 	if err != nil {
 		return fetched, offset, err
 	}
+	s.requireSent(response.Topics[0].Partitions[0].RecordBatches, offset)
 	options := kgo.ProcessFetchPartitionOpts{Topic: s.name, Offset: offset, IsolationLevel: kgo.ReadCommitted()}
 	fetched, next = kgo.ProcessFetchPartition(options, &response.Topics[0].Partitions[0], kgo.DefaultDecompressor(), nil)
 	return fetched, next, fetched.Err
+}
+
+// requireSent requires that the producer has sent every record that a Java consumer finds in a response.
+func (s *specimen) requireSent(batches []byte, fetchOffset int64) {
+	records, err := fetchtest.Records(batches, fetchOffset)
+	require.NoError(s.t, err, "unreadable: offset %d of %s", fetchOffset, s.name)
+	for _, r := range records {
+		require.True(s.t, s.sent[contentOf(r)], "phantom: nobody wrote the record %.30q at offset %d of %s", r.Value, r.Offset, s.name)
+	}
 }
 
 // read returns the committed records between two offsets. It takes up to maxBytes at a time.

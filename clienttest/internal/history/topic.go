@@ -12,6 +12,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/iggykafka/gateway/internal/test/fetchtest"
 )
 
 // topic has both of the identifiers that requests use.
@@ -71,9 +73,27 @@ func (tp topic) fetch(ctx context.Context, client *kgo.Client, from Position) (f
 	if len(response.Topics) != 1 || len(response.Topics[0].Partitions) != 1 {
 		return fetched, from.Offset, errors.Join(errors.New("the response lacks the partition"), kerr.ErrorForCode(response.ErrorCode))
 	}
+	if err := tp.checkBatches(response.Topics[0].Partitions[0].RecordBatches, from); err != nil {
+		return fetched, from.Offset, err
+	}
 	options := kgo.ProcessFetchPartitionOpts{Topic: tp.name, Partition: from.Partition, Offset: from.Offset, IsolationLevel: kgo.ReadCommitted()}
 	fetched, next = kgo.ProcessFetchPartition(options, &response.Topics[0].Partitions[0], kgo.DefaultDecompressor(), nil)
 	return fetched, next, fetched.Err
+}
+
+// checkBatches requires that a Java consumer finds no other records in a response than franz-go,
+// whose records the remaining checks compare with those that were written.
+func (tp topic) checkBatches(batches []byte, from Position) error {
+	delivered, err := fetchtest.Records(batches, from.Offset)
+	if err != nil {
+		return err
+	}
+	response := &kmsg.FetchResponseTopicPartition{RecordBatches: batches}
+	checked, _ := kgo.ProcessFetchPartition(kgo.ProcessFetchPartitionOpts{Offset: from.Offset}, response, kgo.DefaultDecompressor(), nil)
+	if extra := len(delivered) - len(checked.Records); extra > 0 {
+		return anomalyf(Phantom, "a fetch of %s at %v has %d records within the offsets of earlier batches", tp.name, from, extra)
+	}
+	return nil
 }
 
 // StartReader starts a consumer that reads a partition from its start, until it has a record that

@@ -39,29 +39,30 @@ func Leading(batches []byte) []byte {
 	return batches[:end]
 }
 
-// maxPlaceholders limits the batches for one gap, which stored data can make as wide as it likes.
-const maxPlaceholders = 1024
+// MaxPlaceholderOffsets is how many offsets a placeholder can cover.
+const MaxPlaceholderOffsets = math.MaxInt32
 
-// AppendPlaceholder appends batches that cover the offsets from first to last, for a consumer that
-// asked for first and cannot get a marker. It is one batch, unless there are more than 2^31 offsets.
-// It covers at most about 2^41, and the consumer then asks for the rest.
+// AppendPlaceholder appends one batch that covers the offsets from first to last, for a consumer that
+// asked for first and cannot get a marker. If the gap is too wide for a batch, the consumer passes
+// its beginning, and then asks for the rest.
 //
 // The batch has one record, at the offset before first. Consumers drop it, as they do whenever a
 // batch begins before the offset that they asked for, and continue after the batch. kafka-go would
 // not continue after a batch without records. There is no offset before 0, so that batch is empty.
+//
+// A response must not have a second placeholder. Its record would lie above the offset that the
+// consumer asked for, and most clients would deliver it to the application.
 func AppendPlaceholder(dst []byte, first, last int64) []byte {
-	var b record.Builder
-	for n := 0; first <= last && n < maxPlaceholders; n++ {
-		base := max(first-1, 0)
-		end := base + min(last-base, math.MaxInt32)
-		b.Begin(dst, record.Start{BaseOffset: base, BaseTimestamp: -1})
-		if base < first {
-			b.Add(&record.Record{})
-		}
-		dst = b.Finish(int32(end - base)) // #nosec G115 -- end is at most base+math.MaxInt32
-		first = end + 1
+	if first > last {
+		return dst
 	}
-	return dst
+	base := max(first-1, 0)
+	var b record.Builder
+	b.Begin(dst, record.Start{BaseOffset: base, BaseTimestamp: -1})
+	if base < first {
+		b.Add(&record.Record{})
+	}
+	return b.Finish(int32(min(last-base, MaxPlaceholderOffsets))) // #nosec G115 -- at most math.MaxInt32
 }
 
 // For returns what to send in place of batches that cover offsets from an offset on, but have no

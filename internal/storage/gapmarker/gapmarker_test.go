@@ -10,6 +10,7 @@ import (
 
 	"github.com/iggykafka/gateway/core/record"
 	"github.com/iggykafka/gateway/internal/storage/gapmarker"
+	"github.com/iggykafka/gateway/internal/test/fetchtest"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -64,11 +65,28 @@ func TestForReplacesOnlyGaps(t *testing.T) {
 	}
 }
 
-// On Iggy, a native client can make a gap of any width.
-func TestPlaceholderOfAHugeGapIsSmall(t *testing.T) {
+// A consumer without markers crosses a wide gap in several fetches, and gets no record.
+func TestPlaceholdersCrossAWideGap(t *testing.T) {
 	t.Parallel()
-	require.Less(t, len(gapmarker.AppendPlaceholder(nil, 1, 1<<48)), 100<<10)
+	const last = 3 << 31
+	for _, at := range []int64{0, 1, 5} {
+		for fetches := 0; at <= last; fetches++ {
+			require.Less(t, fetches, 4)
+			response := gapmarker.For(t.Context(), 10, batch(last, last), at)
+			records, err := fetchtest.Records(response, at)
+			require.NoError(t, err)
+			require.Empty(t, records)
+			b, rest, err := record.Parse(response)
+			require.NoError(t, err)
+			require.Empty(t, rest)
+			at = b.LastOffset() + 1
+		}
+		require.EqualValues(t, last+1, at)
+	}
+}
 
+func TestPlaceholderAtTheHighestOffsets(t *testing.T) {
+	t.Parallel()
 	b, rest, err := record.Parse(gapmarker.AppendPlaceholder(nil, math.MaxInt64-9, math.MaxInt64-1))
 	require.NoError(t, err)
 	require.Empty(t, rest)

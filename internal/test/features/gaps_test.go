@@ -13,12 +13,15 @@ import (
 	"github.com/segmentio/kafka-go"
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+	"github.com/twmb/franz-go/pkg/kversion"
 	"go.uber.org/fx"
 
 	"github.com/iggykafka/gateway/app/gatewaytest"
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/backend/iggy/message"
 	"github.com/iggykafka/gateway/core/record"
+	"github.com/iggykafka/gateway/internal/test/fetchtest"
 )
 
 // patience is how long a client may take for a record.
@@ -30,62 +33,110 @@ const patience = time.Minute
 // as long.
 type gappy struct {
 	backend.Backend
-	batches map[int64][]byte // by the offset that they begin with, each ends where a gap or the next begins
+	// The log has a batch up to offset 4, a gap, a batch of two records at resumes, and a gap of two offsets.
+	first, second []byte
+	resumes       int64
 }
 
-const gapEnd = 12
-
-func newGappy(t *testing.T) *gappy {
+func newGappy(t *testing.T, resumes int64) *gappy {
 	var b message.Batcher
 	build := func(from int64, messages ...message.Message) []byte {
 		out, done := b.Append(nil, messages, message.Want{From: from, MaxBytes: math.MaxInt32})
 		require.Equal(t, len(messages), done.Messages)
 		return out
 	}
-	return &gappy{batches: map[int64][]byte{
-		0: build(0, unreadable(0), native(1, "a", 1), unreadable(2), native(3, "b", 1), unreadable(4)),
-		8: build(8, native(8, "c", 1), native(9, "d", 1)),
-	}}
+	return &gappy{
+		first:   build(0, unreadable(0), native(1, "a", 1), unreadable(2), native(3, "b", 1), unreadable(4)),
+		second:  build(resumes, native(resumes, "c", 1), native(resumes+1, "d", 1)),
+		resumes: resumes,
+	}
 }
+
+func (g *gappy) end() int64 { return g.resumes + 4 }
 
 // Read answers one batch or one gap at a time.
 func (g *gappy) Read(_ context.Context, r backend.Read) ([]byte, backend.Bounds, error) {
-	bounds := backend.Bounds{End: gapEnd}
+	bounds := backend.Bounds{End: g.end()}
 	switch o := r.Offset; {
 	case o < 5:
-		return bytes.Clone(g.batches[0]), bounds, nil
-	case o < 8:
-		return message.AppendGap(nil, o, 7), bounds, nil
-	case o < 10:
-		return bytes.Clone(g.batches[8]), bounds, nil
-	case o < gapEnd:
-		return message.AppendGap(nil, o, gapEnd-1), bounds, nil
+		return bytes.Clone(g.first), bounds, nil
+	case o < g.resumes:
+		return message.AppendGap(nil, o, g.resumes-1), bounds, nil
+	case o < g.resumes+2:
+		return bytes.Clone(g.second), bounds, nil
+	case o < g.end():
+		return message.AppendGap(nil, o, g.end()-1), bounds, nil
 	}
 	return nil, bounds, nil
 }
 
+// createTopic creates the topic in the store, and makes its log as long as the one that Read serves.
+func (g *gappy) createTopic(t *testing.T) {
+	topic, err := g.CreateTopic(t.Context(), backend.NewTopic{Name: "gaps", Partitions: 1})
+	require.NoError(t, err)
+	for left := g.end(); left > 0; left -= math.MaxInt32 {
+		batch, _, err := record.Parse(message.AppendGap(nil, 0, min(left, math.MaxInt32)-1))
+		require.NoError(t, err)
+		require.NoError(t, g.Append(t.Context(), []backend.Append{{Partition: backend.Partition{Topic: topic.ID}, Batch: batch}})[0].Err)
+	}
+}
+
 // Clients pass over gaps wherever they are: in front of the records of a batch,
-// between and behind them, and those that AppendGap fills.
+// between and behind them, and those that AppendGap fills. A wide gap has more
+// offsets than a batch can span.
 func TestClientsPassOverGaps(t *testing.T) {
 	t.Parallel()
-	g := newGappy(t)
-	addr := gatewaytest.Start(t, fx.Decorate(func(b backend.Backend) backend.Backend { g.Backend = b; return g }))
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
-	defer cancel()
-	topic, err := g.CreateTopic(ctx, backend.NewTopic{Name: "gaps", Partitions: 1})
-	require.NoError(t, err)
-	length := message.AppendGap(nil, 0, gapEnd-1)
-	batch, _, err := record.Parse(length)
-	require.NoError(t, err)
-	require.NoError(t, g.Append(ctx, []backend.Append{{Partition: backend.Partition{Topic: topic.ID}, Batch: batch}})[0].Err)
-	for name, consume := range map[string]func(*testing.T, context.Context, string) []logged{
-		"franz-go": readGapsFranz, "sarama": readGapsSarama, "kafka-go": readGapsKafkaGo,
-	} {
-		var got []string
-		for _, one := range consume(t, ctx, addr) {
-			got = append(got, fmt.Sprintf("%s@%d", one.record.Value, one.offset))
+	for width, resumes := range map[string]int64{"narrow": 8, "wide": 3 << 31} {
+		t.Run(width, func(t *testing.T) {
+			t.Parallel()
+			g := newGappy(t, resumes)
+			addr := gatewaytest.Start(t, fx.Decorate(func(b backend.Backend) backend.Backend { g.Backend = b; return g }))
+			g.createTopic(t)
+			ctx, cancel := context.WithTimeout(context.Background(), patience)
+			defer cancel()
+			want := []string{"a@1", "b@3", fmt.Sprint("c@", resumes), fmt.Sprint("d@", resumes+1)}
+			for name, consume := range map[string]gapReader{
+				"franz-go": readGapsFranz, "sarama": readGapsSarama, "kafka-go": readGapsKafkaGo,
+				"as Java, with placeholders": readGapsAsJava(10), "as Java, with markers": readGapsAsJava(12),
+			} {
+				var got []string
+				for _, one := range consume(t, ctx, addr) {
+					got = append(got, fmt.Sprintf("%s@%d", one.record.Value, one.offset))
+				}
+				require.Equal(t, want, got, name)
+			}
+		})
+	}
+}
+
+type gapReader func(t *testing.T, ctx context.Context, addr string) []logged
+
+// readGapsAsJava reads to the end of the log with a version of Fetch.
+func readGapsAsJava(version int16) gapReader {
+	return func(t *testing.T, ctx context.Context, addr string) (got []logged) {
+		versions := kversion.Stable()
+		versions.SetMaxKeyVersion(kmsg.Fetch.Int16(), version)
+		c, err := kgo.NewClient(kgo.SeedBrokers(addr), kgo.MaxVersions(versions))
+		require.NoError(t, err)
+		defer c.Close()
+		for at, end := int64(0), int64(1); at < end; {
+			partition := kmsg.NewFetchRequestTopicPartition()
+			partition.FetchOffset, partition.PartitionMaxBytes = at, 1<<20
+			request := kmsg.NewPtrFetchRequest()
+			request.Topics = []kmsg.FetchRequestTopic{{Topic: "gaps", Partitions: []kmsg.FetchRequestTopicPartition{partition}}}
+			response, err := request.RequestWith(ctx, c.SeedBrokers()[0])
+			require.NoError(t, err)
+			fetched := &response.Topics[0].Partitions[0]
+			records, err := fetchtest.Records(fetched.RecordBatches, at)
+			require.NoError(t, err)
+			for _, r := range records {
+				got = append(got, logged{r.Offset, message.Record{Value: r.Value}})
+			}
+			_, next := kgo.ProcessFetchPartition(kgo.ProcessFetchPartitionOpts{Offset: at}, fetched, kgo.DefaultDecompressor(), nil)
+			require.Greater(t, next, at)
+			at, end = next, fetched.HighWatermark
 		}
-		require.Equal(t, []string{"a@1", "b@3", "c@8", "d@9"}, got, name)
+		return got
 	}
 }
 

@@ -246,9 +246,17 @@ func (b *Batcher) batchBytes() int {
 // length field.
 const largestBatch = 1 << 30
 
-// AppendGap appends to dst placeholder batches that cover the offsets from first to last, inclusive. They move
-// a consumer that has asked for first past a range without records. Each has one record just before its range,
-// which consumers discard.
+// AppendGap appends to dst one batch that moves a consumer that has asked for first past the offsets from first
+// to last, inclusive, which have no records. It must be the first batch of a read.
+//
+// The batch is a placeholder with one record just before its range, which consumers discard. If the gap is too
+// wide for that, as after a crash or an accepted loss, it is an empty batch at last. The Fetch handler replaces
+// either with what the consumer's version can pass.
 func AppendGap(dst []byte, first, last int64) []byte {
-	return gapmarker.AppendPlaceholder(dst, first, last)
+	if last-first < gapmarker.MaxPlaceholderOffsets {
+		return gapmarker.AppendPlaceholder(dst, first, last)
+	}
+	var empty record.Builder
+	empty.Begin(dst, record.Start{BaseOffset: last, BaseTimestamp: -1})
+	return empty.Finish(0)
 }

@@ -14,6 +14,7 @@ import (
 
 	"github.com/iggykafka/gateway/core/backend/iggy/message"
 	"github.com/iggykafka/gateway/core/record"
+	"github.com/iggykafka/gateway/internal/test/fetchtest"
 )
 
 // logged is a record with its offset.
@@ -50,14 +51,16 @@ func recordsOf(t require.TestingT, batches []byte) []logged {
 	return got
 }
 
-// consume reads batches as franz-go does, and returns the offset that it would
-// fetch next.
+// consume returns the records that a Java consumer finds in batches, and the offset
+// that franz-go would fetch next.
 func consume(t require.TestingT, batches []byte, from int64) ([]*kgo.Record, int64) {
 	p := kmsg.NewFetchResponseTopicPartition()
 	p.RecordBatches, p.HighWatermark = batches, math.MaxInt64
 	got, next := kgo.ProcessFetchPartition(kgo.ProcessFetchPartitionOpts{Offset: from}, &p, kgo.DefaultDecompressor(), nil)
 	require.NoError(t, got.Err)
-	return got.Records, next
+	records, err := fetchtest.Records(batches, from)
+	require.NoError(t, err)
+	return records, next
 }
 
 // native is a message of an Iggy client.
@@ -276,10 +279,18 @@ func TestAppendGap(t *testing.T) {
 	records, next = consume(t, message.AppendGap(nil, 0, 3), 0)
 	require.Empty(t, records)
 	require.Equal(t, int64(4), next)
-	records, next = consume(t, message.AppendGap(nil, 0, 3<<31), 0)
-	require.Empty(t, records)
-	require.Equal(t, int64(3<<31+1), next)
 	require.Empty(t, message.AppendGap(nil, 5, 4))
+}
+
+func TestGapOfAnyWidthHasNoRecords(t *testing.T) {
+	t.Parallel()
+	for _, first := range []int64{0, 1, 7} {
+		for _, width := range []int64{1, math.MaxInt32 - 1, math.MaxInt32, 1 << 31, 1<<31 + 1, 3 << 31, 1 << 48} {
+			records, next := consume(t, message.AppendGap(nil, first, first+width-1), first)
+			require.Empty(t, records, "%d offsets from %d on", width, first)
+			require.Equal(t, first+width, next, "%d offsets from %d on", width, first)
+		}
+	}
 }
 
 // Messages of the largest size, whatever the limit.

@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/iggykafka/gateway/core/record"
+	"github.com/iggykafka/gateway/internal/storage/gapmarker"
 )
 
 // imported takes all of a chunk in requests of a size, checks that the batches are contiguous and have no producer, and returns them.
@@ -49,6 +50,29 @@ func TestOldAndStraddlingBatchesAreRebuilt(t *testing.T) {
 			require.EqualValues(t, 7, c.Next)
 		}
 	}
+}
+
+// A gateway as the source can send placeholders for a gap, and earlier releases several in one response.
+func TestPlaceholdersAreNotCopied(t *testing.T) {
+	const first, second, end = 5, 1 << 31, 1<<31 + 100
+	response := gapmarker.AppendPlaceholder(nil, first, second-1)
+	response = gapmarker.AppendPlaceholder(response, second, end-1)
+	chunk := func() *Chunk {
+		return newChunk(&kmsg.FetchResponseTopicPartition{RecordBatches: response}, first, Committed)
+	}
+
+	mirrored := chunk()
+	log, err := imported(t, mirrored, 1<<20)
+	require.NoError(t, err)
+	require.Empty(t, offsetsIn(t, log))
+	require.EqualValues(t, end, mirrored.Next)
+
+	produced := chunk()
+	require.NoError(t, produced.Each(t.Context(), func(r *Record) bool {
+		t.Errorf("a record at offset %d", r.Offset)
+		return true
+	}))
+	require.EqualValues(t, end, produced.Next)
 }
 
 func TestCommittedBatchesKeepTheirCompressedRecords(t *testing.T) {

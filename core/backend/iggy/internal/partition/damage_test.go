@@ -142,6 +142,7 @@ func TestDamagedLastBatchHidesOnlyTheEnd(t *testing.T) {
 		require.Equal(t, want, pending)
 		require.Equal(t, want, f.acceptLoss())
 		require.Equal(t, 2, f.Logged.FilterField(zap.String("offsets", "from 4 on")).Len())
+		require.Empty(t, f.consumed(4), "the gap")
 		require.Equal(t, storedAt(4+1<<31), f.append(0, recordtest.Values("new")))
 	}, withFences)
 }
