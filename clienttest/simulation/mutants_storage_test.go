@@ -20,6 +20,12 @@ var storageMutants = []mutant{
 		batchFormat, "conflict: |unwritable: ",
 	},
 	{
+		"a wide gap gets several placeholders", "AppendPlaceholder",
+		"return b.Finish(int32(min(last-base, MaxPlaceholderOffsets)))",
+		"return AppendPlaceholder(b.Finish(int32(min(last-base, MaxPlaceholderOffsets))), base+MaxPlaceholderOffsets+1, last)",
+		batchFormat, "phantom: ",
+	},
+	{
 		"compaction takes records to be the size of their marker", "end",
 		"err != nil || d.bytes < cfg.SegmentBytes", "err != nil || extent.End-from < cfg.SegmentBytes/200",
 		both(onIggy, with("changelog")), "compaction makes no progress",
