@@ -46,11 +46,11 @@
 //
 // For one gateway or one test, implement coordinator.Coordinator, or embed an existing one and override a
 // method (see coordinatortest/example_test.go). Provide it instead of gateway.Coordinator() in the gateway's
-// module list, as coordinatortest.Module does.
+// module list, or pass it to gatewaytest.Coordinator in a test.
 //
 // To select it by name, provide a Candidate as memory/module.go does. Its constructor runs only if it is
-// selected. To persist state, depend on a coordinator.Ledger. A built-in one also goes into plugins.go and the
-// comment on Config.Coordinator.
+// selected. To persist state, depend on a coordinator.Ledger, and list gateway.Ledger() if you leave out
+// gateway.Coordinator(). A built-in one also goes into plugins.go and the comment on Config.Coordinator.
 //
 // Every coordinator must pass coordinatortest.Conform. Its Traits declare where it differs from memory, and
 // coordinator.GroupSettings can supply each group's session timeout and heartbeat interval.

@@ -6,8 +6,12 @@ import (
 )
 
 // Ledger is the coordinator's metadata store. It holds the group state that must survive a
-// restart, and every backend implements it. Its errors are specific to the implementation,
-// so callers distinguish only between success and failure.
+// restart. Its errors are specific to the implementation, so callers distinguish only between
+// success and failure.
+//
+// In a gateway, gateway.Ledger() provides it, and gateway.Coordinator() includes that module. A backend
+// has these methods too, but do not pass one as the ledger: after a change of coordinator, it would
+// expire the offsets of groups that are still in use. Tests can use coordinatortest.Ledger.
 type Ledger interface {
 	// EachGroup calls a function once for every group that has saved state, committed offsets
 	// or both, in order of group name. state is nil for a group without saved state. If the

@@ -48,7 +48,7 @@
 // To add or replace the handler of an API:
 //
 //   - [github.com/iggykafka/gateway/core/handler] is the contract of a handler.
-//   - [github.com/iggykafka/gateway/core/guard] derives the schema of its requests.
+//   - [github.com/iggykafka/gateway/core/guard] describes a request whose schema handler.For cannot derive.
 //   - [github.com/iggykafka/gateway/core/errcode] maps backend errors to Kafka's error codes.
 //   - [github.com/iggykafka/gateway/core/handlertest] tests a handler.
 //

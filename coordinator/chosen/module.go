@@ -6,7 +6,7 @@
 //
 //	fx.Options(chosen.Module, memory.Candidate, durable.Candidate)
 //
-// These options alone determine which names are valid.
+// These options alone determine which names are valid. durable.Candidate also needs gateway.Ledger().
 package chosen
 
 import (
