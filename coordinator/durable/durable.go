@@ -55,8 +55,11 @@ var (
 // Until then, requests get COORDINATOR_LOAD_IN_PROGRESS, which clients retry silently, and Describe and List
 // block. [Module] and [Candidate] start and stop their coordinator themselves.
 //
-// In a gateway, store comes from gateway.Ledger(). A test can pass a coordinatortest.Ledger.
+// In a gateway, store comes from gateway.Ledger(). A test can pass a coordinatortest.Ledger, and a nil log.
 func New(cfg coordinator.Config, store coordinator.Ledger, log *zap.Logger, opts ...host.Option) *Coordinator {
+	if log == nil {
+		log = zap.NewNop()
+	}
 	cfg.RetainClientIdentity = cfg.RetainClientIdentity.Or(coordinator.On)
 	c := &Coordinator{cfg: cfg, store: store, log: log, shutDown: func() {}, loaded: make(chan struct{})}
 	c.host = host.New(cfg, append([]host.Option{host.WithPersistence(c.save)}, opts...)...)
@@ -113,11 +116,14 @@ const startTimeout = 10 * time.Second
 // loaded, the first attempt fails, startTimeout elapses or ctx ends; loading
 // continues in the background. An unreachable metadata store is not an error,
 // because the gateway can still serve requests that need no groups. Start fails
-// if a group was saved by a newer version of the gateway.
+// if the ledger is nil, or if a group was saved by a newer version of the gateway.
 //
 // A coordinator runs only once, so Start also fails after an earlier Start or Stop.
 // To restart, call [New] again with the same ledger.
 func (c *Coordinator) Start(ctx context.Context) error {
+	if c.store == nil {
+		return errors.New("the coordinator has no ledger; pass the one from gateway.Ledger(), or a coordinatortest.Ledger in a test")
+	}
 	if c.ctx.Err() != nil {
 		return errors.New("the coordinator has been stopped; create a new one with the same ledger")
 	}

@@ -92,6 +92,17 @@ func TestDurableStartsOnlyOnce(t *testing.T) {
 	require.ErrorContains(t, neverStarted.Start(t.Context()), "has been stopped")
 }
 
+func TestDurableNeedsALedgerButNoLogger(t *testing.T) {
+	withoutLedger := durable.New(withoutDelay(), nil, zap.NewNop())
+	require.ErrorContains(t, withoutLedger.Start(t.Context()), "gateway.Ledger()")
+	require.NoError(t, withoutLedger.Stop(t.Context()))
+
+	withoutLogger := durable.New(withoutDelay(), new(coordinatortest.Ledger), nil)
+	require.NoError(t, withoutLogger.Start(t.Context()))
+	require.NoError(t, withoutLogger.Healthy(t.Context()))
+	require.NoError(t, withoutLogger.Stop(t.Context()))
+}
+
 // eachDurableMethod runs test in virtual time for each exported method, with a coordinator that is not started.
 func eachDurableMethod(t *testing.T, test func(*testing.T, *durable.Coordinator, *coordinatortest.Ledger, reflect.Method)) {
 	for method := range reflect.TypeFor[*durable.Coordinator]().Methods() {

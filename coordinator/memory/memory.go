@@ -38,8 +38,9 @@ func WithMemberIDs(next func(coordinator.JoinRequest) string) Option {
 // is random by default. Nil starts every group at 1, as tests with fixed responses need.
 func WithFirstEpoch(next func() int32) Option { return host.WithFirstEpoch(next) }
 
-// New returns a coordinator without groups. The configuration must be valid. The coordinator
-// serves at once, and needs neither a start nor a stop.
+// New returns a coordinator without groups. The coordinator serves at once, and needs neither a start
+// nor a stop. The configuration must be valid, which the zero Config is not, so begin with
+// [coordinator.DefaultConfig].
 func New(cfg coordinator.Config, opts ...Option) *Coordinator {
 	return &Coordinator{Host: host.New(cfg, append([]Option{WithFirstEpoch(randomEpoch)}, opts...)...)}
 }
