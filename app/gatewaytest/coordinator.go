@@ -1,13 +1,16 @@
 package gatewaytest
 
 import (
+	"context"
 	"runtime"
 	"sync"
 
 	"go.uber.org/fx"
+	"go.uber.org/zap"
 
 	"github.com/iggykafka/gateway"
 	"github.com/iggykafka/gateway/coordinator"
+	"github.com/iggykafka/gateway/coordinator/durable"
 	"github.com/iggykafka/gateway/internal/plugins/chain"
 	"github.com/iggykafka/gateway/plugin/jsonschema"
 	"github.com/iggykafka/gateway/plugin/schemaregistry"
@@ -54,6 +57,19 @@ func (g graph) below(top fx.Option) graph {
 // decorated returns the coordinator inside the decorators of plugins.
 func (f *fixedCoordinator) decorated(decorators chain.In[coordinator.Coordinator]) (coordinator.Coordinator, error) {
 	return chain.Decorate(f.inner, decorators.Links)
+}
+
+// warnIfUnusable explains why the coordinator would fail every request. It does not fail the test, which
+// may use no groups, or start the coordinator later.
+func (f *fixedCoordinator) warnIfUnusable(ctx context.Context, log *zap.Logger) {
+	if f.inner == nil {
+		log.Warn("gatewaytest.Coordinator got nil, so requests for groups will panic; for a gateway without groups, pass new(coordinatortest.Fake)")
+		return
+	}
+	c, ok := coordinator.As[*durable.Coordinator](f.inner)
+	if ok && c.Healthy(ctx) != nil {
+		log.Warn("the durable coordinator has not loaded its groups, and clients will wait until it has; check that the test calls its Start method")
+	}
 }
 
 // accepts reports whether fx allows the options together, which it does not if two of them provide or

@@ -105,6 +105,9 @@ func (g *Gateway) start() {
 		t.Fatalf("gatewaytest: start: %v", err)
 	}
 	g.running = built
+	if s.coordinator != nil {
+		s.coordinator.warnIfUnusable(ctx, log)
+	}
 	if g.addr == "" { // after a restart, the test's goroutines may be reading the addresses
 		g.publish(bound)
 	}

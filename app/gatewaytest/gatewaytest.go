@@ -90,7 +90,7 @@ func Plugins(modules ...fx.Option) fx.Option {
 //   - The gateway's groups settings do not reach c. With coordinator.DefaultConfig(), each new group waits
 //     three seconds for more members, so set InitialRebalanceDelay to zero.
 //   - Call Start on a coordinator from durable.New, and Stop after the gateway has stopped. Without Start, it
-//     never loads its groups, and clients wait or retry for ever without an error.
+//     never loads its groups, and clients wait or retry for ever. The test's log then has a warning.
 //   - A coordinator from memory.New needs neither a start nor a stop.
 //
 // To use the built-in durable coordinator unchanged, it is simpler to set Groups.Coordinator to "durable" with
