@@ -72,7 +72,7 @@ func checkCommandsExist(t *testing.T, binary string) {
 	require.NotEmpty(t, named)
 	for command, page := range named {
 		words := strings.Fields(command)
-		out, err := exec.CommandContext(t.Context(), binary, append(words, "--help")...).CombinedOutput()
+		out, err := processtest.Program(binary).Command(t, append(words, "--help")...).CombinedOutput()
 		require.NoError(t, err, "%s names the command %q: %s", page, command, out)
 		// An unknown subcommand gets the help of its parent. After any other command, the word is an argument.
 		if len(words) > 1 && strings.Contains(string(out), "Available Commands:") {
@@ -104,7 +104,7 @@ func checkConfigurations(t *testing.T, binary string) {
 			file := filepath.Join(t.TempDir(), "gateway.yaml")
 			text := outdent(block[0], block[1])
 			require.NoError(t, os.WriteFile(file, []byte(text), 0o600))
-			out, err := exec.CommandContext(t.Context(), binary, "config", "--config", file).CombinedOutput()
+			out, err := processtest.Program(binary).Command(t, "config", "--config", file).CombinedOutput()
 			require.NoError(t, err, "%s: %s: %s", page, text, out)
 		}
 	}
