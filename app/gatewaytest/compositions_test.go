@@ -210,7 +210,12 @@ func TestDocumentedCompositions(t *testing.T) {
 		{
 			source: "durable.Module", name: "without a ledger",
 			options: with{withCoordinator(durable.Module)},
-			refusal: "missing type: coordinator.Ledger",
+			refusal: "missing type: coordinator.Ledger; add gateway.Ledger()",
+		},
+		{
+			source: "gateway.Ledger", name: "beside Coordinator",
+			options: with{gateway.Ledger()},
+			refusal: "a gateway has one ledger",
 		},
 		{
 			source: "package coordinator/chosen", name: "memory",
@@ -292,7 +297,7 @@ func TestDocumentedCompositions(t *testing.T) {
 		{
 			source: "coordinatortest.Module", name: "in Start",
 			options: with{coordinatortest.Module(fakeWithGroup())},
-			refusal: "already provided",
+			refusal: "use gatewaytest.Coordinator in a test",
 		},
 		{
 			source: "package transaction", name: "fx.Decorate",

@@ -139,11 +139,17 @@ func (g *graph) describe(err, root error) string {
 	switch {
 	case dig.IsCycleDetected(err):
 		return g.describeCycle(oneLine(root))
+	case strings.HasPrefix(root.Error(), "missing type: coordinator.Ledger"):
+		return oneLine(root) + g.neededBy(text) + "; add gateway.Ledger()"
 	case strings.HasPrefix(root.Error(), "missing type"):
 		return oneLine(root) + g.neededBy(text) + "; add a module that provides it"
 	case g.failed == nil:
 	case strings.Contains(text, "wiring.pluginName"):
 		return g.failed.owner() + " is listed twice, or two plugins have that name"
+	case strings.Contains(text, "cannot provide coordinator.Coordinator "):
+		return g.withOwners(text) + "; a gateway has one coordinator, so list its parts without gateway.Coordinator(), or use gatewaytest.Coordinator in a test"
+	case strings.Contains(text, "cannot provide coordinator.Ledger "):
+		return g.withOwners(text) + "; a gateway has one ledger, and gateway.Plugins() and gateway.Coordinator() include it"
 	case twice != nil:
 		owners := g.owners(func(f function) bool { return f.decorates && slices.Contains(f.outputs, twice[1]) })
 		return fmt.Sprintf("%s is decorated by both %s and %s; fx.Decorate does not stack, but the decorators of package plugin do",
