@@ -15,7 +15,7 @@ import (
 	"github.com/iggykafka/gateway/core/topicconfig"
 )
 
-// Record is a stored message. One that is not a Kafka record has no key.
+// Record is a stored record as the cleaner sees it. A message that is not a Kafka record has no key.
 type Record struct {
 	compaction.Record
 	// Appended is when the server stored it, in µs since the epoch. All messages of
@@ -25,7 +25,7 @@ type Record struct {
 	Size int64
 }
 
-// Extent is what is known of a log.
+// Extent has the bounds of a log, and estimates of the sizes in it.
 type Extent struct {
 	// Start is the log start offset that clients see.
 	Start int64
@@ -34,20 +34,21 @@ type Extent struct {
 	End int64
 	// Stored is the first offset that the server has.
 	Stored int64
-	// MeanSize is the size of a recent record in bytes, and at least 1. It may be that of a transaction
-	// marker, so it only shapes reads. Log.Size decides what is due.
+	// MeanSize is the size of a recent record in bytes, and at least 1. That record may be a transaction
+	// marker, so MeanSize is only good for planning reads. Whether a pass is due depends on Log.Size.
 	MeanSize int64
-	// PerMessage is the estimated number of records in a message, or 0 for one.
+	// PerMessage is the estimated number of records in one Iggy message. 0 counts as 1.
 	PerMessage int64
 }
 
-// Log is one partition. It must be comparable.
+// Log is the cleaner's access to one partition. It must be comparable: the cleaner discards what it
+// remembers of a partition if that has a different Log than in the last round.
 type Log interface {
-	// Extent may return old values. It should do no I/O once it has any, because it is
-	// called for idle partitions too.
+	// Extent may return outdated values. It is called for idle partitions too, so it should do I/O
+	// only if it has no values yet.
 	Extent(ctx context.Context) (Extent, error)
-	// Scan visits the stored messages between two offsets in order, hidden ones
-	// included unless they are in a base, until visit returns false. A record's key is valid during the call.
+	// Scan visits the stored records between two offsets in order, until visit returns false. That includes
+	// hidden records, except those in a base. A record's key is valid only during the call of visit.
 	Scan(ctx context.Context, from, to int64, visit func(Record) bool) error
 	// Size returns the bytes of the stored messages between two offsets, hidden ones included. It may
 	// stop counting at enough. If it has to read messages, it does so within the throttle's rate.
@@ -66,12 +67,13 @@ type Log interface {
 	// old is no longer current.
 	SaveState(ctx context.Context, old, next *State) error
 
-	// DeleteSegments deletes a number of sealed segments, which end before an offset, if the server
-	// still begins at stored and state is still current. It returns ErrBlocked if nothing happens.
+	// DeleteSegments deletes the first count segments, which are sealed and end before the offset before.
+	// It does so only if the log still begins at the offset stored, and state is still current. It returns
+	// ErrBlocked if the server accepts the request but deletes nothing.
 	DeleteSegments(ctx context.Context, state *State, stored, before int64, count uint32) error
-	// TendPin keeps up the consumer offset that limits such deletions. It usually sends no request.
+	// TendPin maintains the consumer offset that limits deletions of segments. It usually sends no request.
 	TendPin(ctx context.Context) error
-	// Report stores why compaction is stopped or behind, or that it is not if cause is nil.
+	// Report stores why compaction is stopped or behind. A nil cause clears that status.
 	Report(ctx context.Context, problem Problem, cause error)
 }
 
@@ -97,7 +99,8 @@ type Settings struct {
 	// cleaner must not delete segments: the server cannot do it safely, or deletes
 	// segments of this topic by itself.
 	SegmentSize int64
-	// RetentionMs and RetentionBytes apply where Partition.Rewriter is used. A negative one is unlimited.
+	// RetentionMs and RetentionBytes are the limits that the cleaner applies to a partition whose Rewriter
+	// it uses; see retention.go. A negative limit means none.
 	RetentionMs, RetentionBytes int64
 	// Deleted is true once the topic's deletion has begun. Requests for it are then expected to fail.
 	Deleted bool
@@ -105,7 +108,7 @@ type Settings struct {
 
 // Options configure a Cleaner.
 type Options struct {
-	// MaxKeys bounds the key index of a pass.
+	// MaxKeys is the largest number of distinct keys that one pass may index.
 	MaxKeys int
 	// MaxStateBytes bounds the states of all partitions together. Each partition may
 	// use up to 4 KiB even if the others have used it all.
@@ -120,7 +123,7 @@ type Options struct {
 }
 
 const (
-	// minStateBytes is the state that any partition may have.
+	// minStateBytes is the size of state that every partition may have, however large the others are.
 	minStateBytes = 4 << 10
 	// maxStateBytes is the largest state of one partition: half a journal commit.
 	maxStateBytes = 16 << 20
@@ -138,12 +141,12 @@ type Cleaner struct {
 
 // notes is what the cleaner remembers of a partition between rounds, to avoid I/O.
 type notes struct {
-	log      Log // it is another one if the partition has been with another gateway
+	log      Log // a partition that returns from another gateway has a new Log, and gets new notes
 	dirty    dirtyPart
-	retryAt  time.Time // of a pass whose state was too large
+	retryAt  time.Time // no pass runs before then, because the last one's state was too large
 	reclaim  reclaim
-	backlog  bool // the last pass had no memory for all dirty keys
-	troubled int  // rounds in a row with a Problem
+	backlog  bool // the last pass ended early, because not all dirty keys fitted in memory
+	troubled int  // the number of consecutive rounds with a Problem
 	// keptBytes is the size of the records that the last pass has kept, or 0 if it is unknown.
 	keptBytes int64
 	rewriting *rewriting
@@ -186,13 +189,14 @@ func (c *Cleaner) Round(ctx context.Context, partitions []Partition) {
 
 func stateSize(s *State) int64 { return int64(len(s.Bytes())) }
 
-// stateLimit returns how large the successor of a state may be, if the other partitions leave so much.
+// stateLimit returns how large the next state of a partition may be. available is what the other
+// partitions leave of Options.MaxStateBytes. A state may always stay as large as it is.
 func stateLimit(s *State, available int64) int64 {
 	return min(max(available, stateSize(s), minStateBytes), maxStateBytes)
 }
 
-// clean does a partition's round. Unless that is rewritten, it deletes segments before it compacts, so
-// that a record has been hidden for a whole round before it is deleted.
+// clean does the work of one round for one partition. In a partition that is not rewritten, it deletes
+// segments before it compacts, so that a record has been hidden for a whole round before it is deleted.
 func (c *Cleaner) clean(ctx context.Context, p Partition, n *notes, available int64) error {
 	if err := ctx.Err(); err != nil {
 		return err
@@ -202,19 +206,19 @@ func (c *Cleaner) clean(ctx context.Context, p Partition, n *notes, available in
 		return (&rewriteRound{Cleaner: c, rewriting: n.rewriting, p: p, n: n, available: available}).run(ctx)
 	}
 	deleteErr := c.deleteSegments(ctx, p, &n.reclaim)
-	state := p.Log.State() // before the extent, so that a truncation in between is noticed
+	state := p.Log.State() // read first, so that SaveState fails if a truncation outdates the extent
 	extent, err := p.Log.Extent(ctx)
 	switch {
 	case err != nil:
 	case p.Settings().Config.Compact:
 		_, err = c.compact(ctx, p, n, state, extent, passLimits{keys: c.opts.MaxKeys, stateBytes: stateLimit(state, available)})
 	case state.End() > 0 && state.End() <= extent.Start:
-		err = p.Log.SaveState(ctx, state, nil) // the topic was compacted once
+		err = p.Log.SaveState(ctx, state, nil) // the topic is no longer compacted, and all its hidden records have expired
 	}
 	return errors.Join(deleteErr, err)
 }
 
-// scan is Log.Scan within a rate.
+// scan calls Log.Scan, and slows it down to the throttle's rate.
 func scan(ctx context.Context, log Log, throttle *compaction.Throttle, from, to int64, visit func(Record) bool) error {
 	const step = 64 << 10
 	var (

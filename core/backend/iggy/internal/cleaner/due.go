@@ -8,16 +8,17 @@ import (
 	"github.com/iggykafka/gateway/core/backend/internal/compaction"
 )
 
-// dirtyPart decides when the records that are not compacted yet are due. It caches what it has
-// learned about them, so that an idle partition costs no requests.
+// dirtyPart describes a partition's dirty records, and decides when a pass over them is due. It caches
+// their age and size, so that an idle partition costs no requests to Iggy.
 type dirtyPart struct {
-	from int64 // their first offset
-	// appended is when the first of them was, in ms since the epoch, if dated is true.
+	from int64 // the first dirty offset
+	// appended is when the first dirty record was appended, in ms since the epoch. It is known if dated is true.
 	appended int64
 	dated    bool
-	// bytes is their size up to the offset measured, or at least enough.
+	// bytes is the size of the dirty records before the offset measured. The count may have stopped at
+	// enough, so a value of at least enough is only a lower bound.
 	measured, enough, bytes int64
-	// keptSize is the mean size of the visible records before them, or 0 if unknown.
+	// keptSize is the mean size of the visible records before from, or 0 if unknown.
 	keptSize int64
 }
 
@@ -52,7 +53,8 @@ func (d *dirtyPart) end(ctx context.Context, p Partition, extent Extent, done he
 			{Next: end, Size: dirtySize, Created: d.appended, MaxTime: d.appended},
 		})).Due
 	}
-	// The ratio of records needs no request. That of bytes is higher if the dirty records are the larger ones.
+	// The dirty ratio is first computed from numbers of records, which needs no request. If that is too low,
+	// it is computed from bytes, which gives more if the dirty records are larger than the clean ones.
 	dueUpTo := func(end int64) (bool, error) {
 		if end <= from || due(end, kept, end-from) {
 			return end > from, nil
@@ -83,7 +85,8 @@ func (d *dirtyPart) end(ctx context.Context, p Partition, extent Extent, done he
 	return end, nil
 }
 
-// cleanable returns the offset up to which a pass may compact the log.
+// cleanable returns the offset up to which a pass may compact the log. It stops before the first record
+// that is younger than min.compaction.lag.ms.
 func cleanable(ctx context.Context, p Partition, extent Extent, now int64) (int64, error) {
 	lag := p.Settings().Config.MinCompactionLagMs
 	if lag <= 0 {
@@ -93,7 +96,7 @@ func cleanable(ctx context.Context, p Partition, extent Extent, now int64) (int6
 	return min(extent.End, young), err
 }
 
-// measure makes bytes the size of the dirty records before an offset, or at least enough.
+// measure sets d.bytes to the size of the dirty records before end. It may stop counting at enough.
 func (d *dirtyPart) measure(ctx context.Context, log Log, end, enough int64, throttle *compaction.Throttle) error {
 	if d.measured == end && (d.bytes < d.enough || d.bytes >= enough) {
 		return nil

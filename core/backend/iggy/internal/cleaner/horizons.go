@@ -23,7 +23,8 @@ func (h horizons) expire(now int64) (before int64, rest horizons) {
 }
 
 // add returns the horizons with one more. If there are too many, the two that are
-// closest in time become the later one: a tombstone may stay longer, never shorter.
+// closest in time are merged into the later one. A tombstone may thus stay longer than
+// delete.retention.ms, but never expires early.
 func (h horizons) add(z horizon) horizons {
 	if len(h) > 0 {
 		z.at = max(z.at, h[len(h)-1].at)

@@ -15,8 +15,8 @@ import (
 // request does.
 const skipBytes = 64 << 10
 
-// searchMessages is about how many messages it takes to find both ends of a range, where a message
-// has several records.
+// searchMessages is about how many messages have to be read to skip a range in the batch format. There,
+// a message has several records, so the positions of the range's two ends have to be searched for.
 const searchMessages = 8
 
 // MaxHidden returns the longest run of hidden messages of a mean size that is cheaper
@@ -27,12 +27,12 @@ var errStateTooLarge = errors.New("the list of hidden offsets exceeds its memory
 
 // passLimits say how a pass is run.
 type passLimits struct {
-	keys       int
-	stateBytes int64
-	// forced runs it even if it is not due.
+	keys       int   // the largest number of distinct keys to index
+	stateBytes int64 // the largest size of the resulting state
+	// forced runs the pass even if it is not due.
 	forced bool
 	// rewritten is true if a rewrite will shorten the list of hidden offsets. A list that is too long
-	// then pauses nothing, and tombstones that do not fit expire in a later pass.
+	// then does not pause compaction, and expired tombstones that do not fit in it are left to a later pass.
 	rewritten bool
 }
 
@@ -83,7 +83,8 @@ func (c *Cleaner) compact(ctx context.Context, p Partition, n *notes, old *State
 		pending = done.horizons
 	}
 	if run.newTombstones {
-		// The values that they delete have been visible until now, not just until the pass began.
+		// The values that these tombstones delete stay visible until the new state is saved. So
+		// delete.retention.ms counts from now, and not from the beginning of the pass.
 		pending = pending.add(horizon{run.keys.End(), compaction.DeleteHorizon(&cfg, c.opts.Now().UnixMilli())})
 	}
 	next, err := run.hidden.finish(header{clean: run.keys.End(), kept: run.kept, horizons: pending})
@@ -100,7 +101,8 @@ func (c *Cleaner) compact(ctx context.Context, p Partition, n *notes, old *State
 	return next, nil
 }
 
-// pass is one compaction of a partition.
+// pass is one compaction of a partition. It reads the log twice: index finds the latest offset of each
+// key among the dirty records, and sweep then hides every record that one of those supersedes.
 type pass struct {
 	log      Log
 	old      *State
@@ -114,8 +116,8 @@ type pass struct {
 	indexed         stretches
 	hidden          *builder
 	kept, keptBytes int64
-	newTombstones   bool
-	postponed       bool // an expired tombstone was kept
+	newTombstones   bool // a dirty tombstone was kept, and needs a horizon
+	postponed       bool // an expired tombstone was kept, because the state was too large
 }
 
 // index reads the keys of the dirty records, as far as they fit in memory.
@@ -129,8 +131,11 @@ func (p *pass) index(ctx context.Context) error {
 	})
 }
 
-// sweep judges every visible record. It hides only what it has read, so an offset
-// that the server cannot read now is not lost if it becomes readable again.
+// sweep judges every visible record. It skips the long stretches of which index has shown that all their
+// records are removed, and hides those as a whole.
+//
+// Only offsets that index or sweep has read are hidden. So a record that the server cannot read now is
+// not lost if it becomes readable again.
 func (p *pass) sweep(ctx context.Context) error {
 	at := p.extent.Start
 	maxHidden := max(MaxHidden(p.extent.MeanSize), searchMessages*(p.extent.PerMessage-1))
@@ -147,6 +152,7 @@ func (p *pass) sweep(ctx context.Context) error {
 	return p.sweepRange(ctx, at, p.keys.End(), maxHidden)
 }
 
+// sweepRange judges the visible records from at up to end. It skips hidden ranges that are longer than maxHidden.
 func (p *pass) sweepRange(ctx context.Context, at, end, maxHidden int64) error {
 	for old := p.old.Cursor(at); at < end; {
 		first, next := p.old.Span(at, end, maxHidden)
@@ -170,6 +176,7 @@ func (p *pass) sweepRange(ctx context.Context, at, end, maxHidden int64) error {
 	return nil
 }
 
+// judge hides a record, or counts it as kept.
 func (p *pass) judge(r Record) {
 	verdict := p.keys.Judge(r.Record)
 	expired := verdict == compaction.Tombstone && r.Offset < p.expired

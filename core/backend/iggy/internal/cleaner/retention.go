@@ -5,18 +5,21 @@ import (
 	"math"
 )
 
-// Package retention follows Iggy's statistics, which count overwritten values and know no base. So the
-// cleaner applies the retention of a partition that is rewritten, to the records that consumers see.
+// This file applies retention.ms and retention.bytes to a partition that is rewritten. Other partitions
+// leave that to package retention, which relies on Iggy's statistics. Those count hidden records and omit
+// the base, whereas the limits must apply to the records that consumers see.
 
-// growthShare is the fraction of retention.bytes by which a log grows before it is measured again,
-// because that takes a pass.
+// growthShare limits how often the visible records are measured, which takes a pass. Between two
+// measurements, a log may grow by at least retention.bytes divided by growthShare.
 const growthShare = 4
 
-// retained is what is remembered for that.
+// retained is what the cleaner remembers of a partition's retention between rounds.
 type retained struct {
-	// first is when the record at a log start offset was appended.
+	// first is when the record at the log start offset was appended. Its key is that offset.
 	first cached[int64, int64]
-	// The log was within limit up to end, and may grow by room. It had not yet done so at checked.
+	// limit is the retention.bytes for which the other three hold. The visible records were last measured
+	// up to the offset end, and are measured again once room more bytes follow it. The records from end
+	// up to the offset checked are known to take less than room.
 	limit, end, room, checked int64
 }
 
@@ -41,6 +44,7 @@ func (r *rewriteRound) expire(ctx context.Context) error {
 	return r.trim(ctx, min(start, e.End))
 }
 
+// trim moves the log start offset up to before.
 func (r *rewriteRound) trim(ctx context.Context, before int64) error {
 	if before <= r.extent.Start {
 		return nil
@@ -52,7 +56,7 @@ func (r *rewriteRound) trim(ctx context.Context, before int64) error {
 	return err
 }
 
-// evict applies retention.bytes. Like Kafka, it retains at least that much.
+// evict applies retention.bytes. Like Kafka, it retains at least that many bytes.
 func (r *rewriteRound) evict(ctx context.Context) error {
 	limit, e, known := r.p.Settings().RetentionBytes, r.extent, &r.retention
 	if known.limit != limit || known.room == 0 {
@@ -97,8 +101,9 @@ func (r *rewriteRound) evict(ctx context.Context) error {
 	return err
 }
 
-// visibleBytes compacts the log and returns the size of what is left. ok is false while the passes have
-// not caught up, because values that are about to be removed would then evict other keys.
+// visibleBytes compacts the log, and returns the size of the records that stay visible. ok is false while
+// the passes have not caught up. The size would then include superseded values, and evict would delete
+// the only values of other keys to make room for them.
 func (r *rewriteRound) visibleBytes(ctx context.Context) (size int64, ok bool, err error) {
 	from := r.extent.Start
 	if r.p.Settings().Config.Compact {
@@ -117,7 +122,8 @@ func (r *rewriteRound) visibleBytes(ctx context.Context) (size int64, ok bool, e
 	return size + rest, err == nil, err
 }
 
-// recordBytes reads the visible records from an offset on, so that they are measured as a pass does it.
+// recordBytes returns the size of the visible records from an offset on. It reads them, so that the
+// result has the same unit as a pass's count of kept bytes.
 func (r *rewriteRound) recordBytes(ctx context.Context, from int64) (size int64, _ error) {
 	hidden := r.state.Cursor(from)
 	err := scan(ctx, r.p.Log, r.throttle(), r.state.NextVisible(from), r.extent.End, func(m Record) bool {

@@ -17,17 +17,19 @@ import (
 
 // Rewriter does the I/O of the steps that package rewrite describes, for one partition.
 type Rewriter interface {
-	// Measure describes the sealed segments, and Roll first seals the active one.
+	// Measure counts the sealed segments. Roll does the same after it has sealed the active segment with filler.
 	Measure(ctx context.Context) (Measured, error)
 	Roll(ctx context.Context, segmentSize int64, throttle *compaction.Throttle) (Measured, error)
-	// Remember stores a measurement for later leaders, and sets its Appended. Recall returns the stored one,
-	// or nil unless it still describes the log.
+	// Remember stores a measurement for later leaders, and returns it with Appended set. Recall returns the
+	// stored measurement, or nil if there is none or it no longer describes the log.
 	Remember(ctx context.Context, m Measured) (Measured, error)
 	Recall(ctx context.Context) (*Measured, error)
-	// Copy writes a complete base for a state, of about so many bytes. It returns ErrMiscounted unless that
-	// has the records which the last pass has kept, and a diskguard.SpaceError if the disk gets too full.
+	// Copy writes a complete base with the records that state leaves visible. estimate is its expected size.
+	// Copy returns ErrMiscounted if it finds another number of records than the last pass has kept, and a
+	// diskguard.SpaceError if the disk gets too full.
 	Copy(ctx context.Context, state *State, estimate int64, throttle *compaction.Throttle) (rewrite.Base, error)
-	// Delete deletes measured segments that the base of a state replaces, and Collect other bases.
+	// Delete deletes the measured segments, which the base of state replaces. Collect deletes the other bases
+	// that are no longer needed.
 	Delete(ctx context.Context, state *State, m Measured) error
 	Collect(ctx context.Context, state *State) error
 	// Oldest returns when the first message in the log's segments was appended, in ms since the epoch.
@@ -39,13 +41,14 @@ type Rewriter interface {
 	Trim(ctx context.Context, state *State, before int64) error
 }
 
-// Measured is the sealed segments of a log.
+// Measured is a measurement of a log's sealed segments, with what is needed to tell whether it still holds.
 type Measured struct {
 	rewrite.Segments
 	Sample Sample
-	// Truncations is the number of accepted ones that preceded it.
+	// Truncations is how many truncations of the log had been accepted at the time of the measurement.
 	Truncations int
-	// Appended is when its last message was, in ms since the epoch. It is 0 until the measurement is stored.
+	// Appended is when the last measured message was appended, in ms since the epoch. It is 0 until the
+	// measurement is stored.
 	Appended int64
 }
 
@@ -57,7 +60,8 @@ const (
 	stepsPerRound = 32
 	// copyBackoff follows a roll, a copy or a deletion that Iggy has rejected, as it does if its disk is full.
 	copyBackoff = time.Minute
-	// sizeMemory is how long a copy that the disk had no room for counts as proof of its size.
+	// sizeMemory is how long the cleaner remembers how large a copy had grown when the disk became too full.
+	// During that time, it does not begin another copy unless the disk has room for that much.
 	sizeMemory = time.Hour
 	// holdAllowance is how long a rewrite may wait for transactions before it is reported as overdue.
 	holdAllowance = time.Minute
@@ -65,27 +69,27 @@ const (
 
 // rewriting is what the cleaner remembers of a partition that is rewritten, or has a base.
 type rewriting struct {
-	state      *State // as the cleaner has left it
-	segments   *Measured
-	measured   int64 // see rewrite.Facts
-	recalled   bool
-	collected  bool
-	miscounted bool
-	maxKeys    int // of a pass, if the usual number has made the list too long
+	state      *State    // the state that the cleaner last read or saved; the other fields hold only for it
+	segments   *Measured // see rewrite.Facts
+	measured   int64     // see rewrite.Facts
+	recalled   bool      // the measurement of an earlier leader has been looked for
+	collected  bool      // see rewrite.Facts
+	miscounted bool      // the last copy failed with ErrMiscounted, and no pass has followed
+	maxKeys    int       // replaces Options.MaxKeys after a pass has made the state too large, unless it is 0
 
 	rolling, copying, deleting failure
-	// A copy had taken leastBytes when it was given up, at leastAt.
+	// The last copy that the disk had no room for needed at least leastBytes. It was given up at leastAt.
 	leastBytes int64
 	leastAt    time.Time
 
-	// These spare an idle partition all requests.
-	oldest    cached[int64, int64]
-	afterBase cached[int64, int64]
+	// With these caches, an idle partition causes no requests to Iggy.
+	oldest    cached[int64, int64] // the append time of the log's first message, by its offset
+	afterBase cached[int64, int64] // the append time of the first record after the base, by its offset
 	sizes     cached[sizesKey, sizes]
 	retention retained
 }
 
-// cached is the result of a call for one key.
+// cached remembers the value of the last key that was asked for.
 type cached[K comparable, V any] struct {
 	key   K
 	value V
@@ -114,6 +118,7 @@ func (f *failure) pending(now time.Time) error {
 	return nil
 }
 
+// note records the result of the step. Only an error that is likely to recur starts a backoff.
 func (f *failure) note(err error, now time.Time) {
 	*f = failure{}
 	if err != nil && !errors.Is(err, backend.ErrUnavailable) && !errors.Is(err, backend.ErrOutcomeUnknown) && !errors.Is(err, ErrStale) {
@@ -128,7 +133,8 @@ type sizesKey struct {
 
 type sizes struct{ live, garbage int64 }
 
-// rewriteRound is one round of such a partition. It also applies its retention (retention.go).
+// rewriteRound is one round of a partition that is rewritten, or has a base. It gathers the facts, and carries
+// out the steps that rewrite.Next chooses. It also applies the partition's retention (retention.go).
 type rewriteRound struct {
 	*Cleaner
 	*rewriting
@@ -136,7 +142,7 @@ type rewriteRound struct {
 	n *notes
 	// available is what the other partitions leave of Options.MaxStateBytes.
 	available int64
-	extent    Extent // of the log with rewriting.state
+	extent    Extent // read while rewriting.state was current
 }
 
 // run does all steps that are due.
@@ -171,14 +177,14 @@ func (r *rewriteRound) refresh(ctx context.Context) (err error) {
 	if state := r.p.Log.State(); state != r.state {
 		*r.rewriting, r.n.dirty, r.n.keptBytes = rewriting{state: state}, dirtyPart{}, 0
 	}
-	if r.extent, err = r.p.Log.Extent(ctx); err == nil && r.p.Log.State() != r.state { // a base was adopted
+	if r.extent, err = r.p.Log.Extent(ctx); err == nil && r.p.Log.State() != r.state { // reading the extent has adopted a base
 		return r.refresh(ctx)
 	}
 	return err
 }
 
-// crowded reports whether the list of hidden offsets takes half of what it may, or adds to lists that
-// take half of what all may.
+// crowded reports whether a copy has to shorten the list of hidden offsets. That is so if the list takes
+// half of one partition's limit, or if the lists of all partitions together take over half of theirs.
 func (r *rewriteRound) crowded() bool {
 	size := stateSize(r.state)
 	return r.enabled() && size > minStateBytes && (size >= maxStateBytes/2 || r.available-size < r.opts.MaxStateBytes/2)
@@ -226,7 +232,7 @@ func (r *rewriteRound) facts(ctx context.Context) (f rewrite.Facts, err error) {
 	return f, err
 }
 
-// checkDeadline sets the facts that depend on what was appended before a time.
+// checkDeadline sets f.Late and f.Expired. A record that was appended before ms has reached max.compaction.lag.ms.
 func (r *rewriteRound) checkDeadline(ctx context.Context, f *rewrite.Facts, ms int64) error {
 	oldest, err := r.oldest.get(f.Stored, func() (int64, error) { return r.p.Rewriter.Oldest(ctx) })
 	f.Late = oldest < ms
@@ -240,7 +246,7 @@ func (r *rewriteRound) checkDeadline(ctx context.Context, f *rewrite.Facts, ms i
 	return err
 }
 
-// estimate returns the sizes of the records before an offset.
+// estimate returns how many bytes a copy up to end would write, and how many it would free.
 func (r *rewriteRound) estimate(ctx context.Context, end int64) (sizes, error) {
 	e, first, hidden := r.extent, r.extent.Stored, r.state.Count(r.extent.Start)
 	if base := r.state.Base(); base.Exists() {
@@ -300,7 +306,8 @@ func (r *rewriteRound) do(ctx context.Context, step rewrite.Step, f rewrite.Fact
 	return err
 }
 
-// write does a step that takes about so many bytes of disk, unless it has just failed.
+// write runs a step that needs about so many bytes of disk space. It returns an error instead if the step
+// has just failed, or the disk lacks that space.
 func (r *rewriteRound) write(ctx context.Context, last *failure, bytes int64, step func() error) error {
 	err := last.pending(r.opts.Now())
 	if err != nil {
@@ -313,6 +320,7 @@ func (r *rewriteRound) write(ctx context.Context, last *failure, bytes int64, st
 	return err
 }
 
+// keep makes the result of Measure or Roll the measurement in use, unless that step has failed.
 func (r *rewriteRound) keep(m Measured, err error) error {
 	if err == nil {
 		r.segments, r.measured = &m, m.End
@@ -320,7 +328,8 @@ func (r *rewriteRound) keep(m Measured, err error) error {
 	return err
 }
 
-// hold ends a round in which a rewrite has to wait.
+// hold ends a round in which a rewrite has to wait for min.compaction.lag.ms or an open transaction. The first
+// time, it stores the measurement. Later, it returns errOverdue if the lag can no longer be the reason.
 func (r *rewriteRound) hold(ctx context.Context, f rewrite.Facts) error {
 	if r.segments.Appended == 0 {
 		m, err := r.p.Rewriter.Remember(ctx, *r.segments)
@@ -338,11 +347,12 @@ func (r *rewriteRound) hold(ctx context.Context, f rewrite.Facts) error {
 
 // rest ends a round in which nothing more is due.
 func (r *rewriteRound) rest(ctx context.Context, f rewrite.Facts) error {
-	// Unless a step waits for it, a measurement would only make the next deletion smaller.
+	// The log has grown since the measurement. Unless a step still depends on that measurement, it is
+	// discarded, because a new one will let the next deletion include more segments.
 	if s := f.Segments; s != nil && s.End < r.extent.End && (s.Sealed == 0 || !s.Rolled && s.End > f.Base.Cut && !f.Wasteful() && !f.Late) {
 		r.segments = nil
 	}
-	if !f.Enabled && !f.Base.Exists() && f.Base != (rewrite.Base{}) { // it has been collected
+	if !f.Enabled && !f.Base.Exists() && f.Base != (rewrite.Base{}) { // the dropped base has been collected, so its name can go
 		return r.save(ctx, r.state.WithBase(rewrite.Base{}))
 	}
 	return nil
@@ -356,8 +366,9 @@ func (r *rewriteRound) save(ctx context.Context, next *State) error {
 	return err
 }
 
-// pass runs one, if it is due or forced. Its list may exceed the share of the partition for the moment,
-// because a copy follows. If it is too long even so, the pass is repeated with fewer keys.
+// pass runs a compaction pass, if one is due or forced. In a rewritten topic, the list of hidden offsets may
+// exceed the partition's usual limit, because a copy will soon shorten it. If the list is too long even so,
+// the pass is repeated with half as many keys. Each pass that succeeds doubles that number again.
 func (r *rewriteRound) pass(ctx context.Context, forced bool) error {
 	limits := passLimits{forced: forced, rewritten: r.enabled(), stateBytes: stateLimit(r.state, r.available)}
 	if limits.rewritten {

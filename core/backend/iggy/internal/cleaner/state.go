@@ -21,8 +21,8 @@ import (
 //	the number of horizons, then an offset and a time for each
 //	for each hidden range: its distance from the previous range, and its length
 //
-// If the partition has a base, the state hides nothing that the base has left out. The two are
-// therefore replaced together, although the base is stored as another value.
+// If the partition has a base, the state no longer lists the offsets that the base has left out. So a
+// state fits only its own base, and the two are replaced together, although they are stored as two values.
 type State struct {
 	header
 	base    rewrite.Base
@@ -39,11 +39,12 @@ type header struct {
 	horizons horizons
 }
 
-// checkpoint lets decoding begin in the middle of the ranges.
+// checkpoint lets a Cursor begin in the middle of the encoded ranges. That needs the sums of the earlier
+// ranges, because each range is stored relative to the previous one.
 type checkpoint struct {
-	position int   // in encoded
-	previous int64 // end of the range before
-	hidden   int64 // offsets in all ranges before
+	position int   // where a range begins in State.encoded
+	previous int64 // the end of the previous range
+	hidden   int64 // the number of offsets in all earlier ranges
 }
 
 const (
@@ -164,7 +165,8 @@ func (s *State) WithHidden(first, next int64) (*State, error) {
 	return b.finish(header{horizons: s.progress().horizons})
 }
 
-// rewritten returns the state for a base that was copied with this one.
+// rewritten returns the state that goes with a new base, which was copied while s was current. It drops
+// the hidden ranges below the cut, because the base lacks those records.
 func (s *State) rewritten(base rewrite.Base) (*State, error) {
 	b := newBuilder(s, base.Cut)
 	b.copyBefore(math.MaxInt64)
@@ -265,8 +267,8 @@ func (s *State) Span(from, until, maxHidden int64) (first, next int64) {
 //
 // Deleting segments that hold only hidden records does not move the log start, just
 // as compaction in Kafka does not. Otherwise a consumer positioned in them would get
-// OFFSET_OUT_OF_RANGE, and its reset could skip live records. Nor does any deletion while
-// there is a base.
+// OFFSET_OUT_OF_RANGE, and its reset could skip live records. While there is a base, no
+// deletion of segments moves the log start, because the base has their visible records.
 func (s *State) LogStart(deleted, stored int64) int64 {
 	start := max(deleted, s.Start())
 	if start >= stored || s.Base().Exists() || s.NextVisible(start) >= stored {
@@ -302,12 +304,14 @@ func (b *builder) hide(first, next int64) {
 	b.add(first, next)
 }
 
+// copyBefore takes over the older state's ranges that begin before an offset.
 func (b *builder) copyBefore(offset int64) {
 	for ; b.old.first < offset; b.old.advance() {
 		b.add(b.old.first, b.old.next)
 	}
 }
 
+// add extends the current range if the new one touches it, and otherwise begins another.
 func (b *builder) add(first, next int64) {
 	if first = max(first, b.start); first >= next {
 		return

@@ -18,14 +18,15 @@ type Problem string
 const (
 	// ListFull means that the hidden offsets exceed their memory limit.
 	ListFull Problem = "list_full"
-	// Backlog means that passes do not reach the end of the log, because its keys do not fit in memory,
-	// or that one is due in every round although the rounds are slow.
+	// Backlog means that compaction does not keep up. Either the dirty keys do not fit in the memory of one
+	// pass, or the rounds are slow and the partition has new records to compact in each.
 	Backlog Problem = "backlog"
 	// Blocked means that the server does not delete segments.
 	Blocked Problem = "blocked"
-	// Unpinned means that no segment is deleted, because a node of a cluster may lack the pin.
+	// Unpinned means that no segment is deleted, because a node of a cluster may lack the consumer offset
+	// that limits deletions.
 	Unpinned Problem = "unpinned"
-	// Unanswered means that none is deleted, because an earlier request may still arrive.
+	// Unanswered means that no segment is deleted, because an earlier deletion got no response and may still arrive.
 	Unanswered Problem = "unanswered"
 	// Overdue means that an open transaction keeps a rewrite from meeting max.compaction.lag.ms.
 	Overdue Problem = "overdue"
@@ -36,8 +37,8 @@ const (
 // troubledRounds is how many rounds in a row must have a problem before operators learn of it.
 const troubledRounds = 3
 
-// slowRound is how long a round may take while passes wait. If records arrive faster than the cleaner
-// reads them, each round takes longer than the one before.
+// slowRound is the duration from which a round counts as slow. If records arrive faster than the cleaner
+// reads them, each round takes longer than the one before, and eventually exceeds it.
 const slowRound = time.Minute
 
 var (

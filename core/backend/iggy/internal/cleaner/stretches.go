@@ -13,14 +13,18 @@ const stretchBytes = 1 << 20
 // stretch is a range of offsets.
 type stretch struct{ first, next int64 }
 
-// stretches spare a pass its second read of the dirty records, where those are all removed. In a busy
-// topic most are, and reading limits how many updates compaction keeps up with.
+// stretches lets a pass skip most of its second read of the dirty records. That matters because reading
+// limits how many updates compaction keeps up with.
+//
+// While a pass indexes the dirty records, it divides them into stretches of about stretchBytes. If a stretch
+// turns out to hold no key's latest record, all its records are superseded or aborted, so the pass hides it
+// without reading it again. In a busy topic, that holds for most stretches.
 //
 // Invariant: every offset of a stretch is that of an indexed record which has a key or is aborted.
 type stretches struct {
-	full  []stretch
-	last  stretch
-	bytes int64 // of last
+	full  []stretch // those that have reached stretchBytes
+	last  stretch   // the one that is still growing
+	bytes int64     // the size of the records in last
 }
 
 // add notes a record that has been indexed. Offsets must ascend.
@@ -37,7 +41,7 @@ func (s *stretches) add(r Record) {
 	}
 }
 
-// without returns the stretches that have none of some offsets, in order. It joins adjacent ones.
+// without returns the full stretches that contain none of the offsets, in order. It joins adjacent stretches.
 func (s *stretches) without(offsets iter.Seq[int64]) (left []stretch) {
 	has := make([]bool, len(s.full))
 	for offset := range offsets {

@@ -18,18 +18,24 @@ const (
 	Drop Step = "drop"
 )
 
-// Segments is the result of Roll or Measure.
+// Segments is a measurement of a log, which is the result of Roll or Measure.
 type Segments struct {
-	// Sealed segments hold no offset from End on.
+	// Sealed is the number of leading segments that can be deleted once a base covers the offsets before End.
+	// End was the log end offset at the time, so those segments hold no offset from End on.
 	Sealed, End int64
-	Rolled      bool
-	// Kept is true if one more segment is sealed. It may hold the last record, and a log without filler
-	// has to keep a record of its base.
+	// Rolled is true if the active segment was sealed with filler for this measurement.
+	Rolled bool
+	// Kept is true if one more segment is sealed, which Sealed leaves out. That happens in the record format,
+	// where the log must keep at least one of the records that the base covers. The newest sealed segment may
+	// hold the last of them.
 	Kept bool
 }
 
-// At returns the segments of a log that now ends at an offset. A kept segment can go once the base has a
-// later record. That needs another copy, so the other segments go first.
+// At returns the measurement that applies now that the log ends at end.
+//
+// A kept segment can be deleted once the base covers a record after it, which takes another copy. So if
+// no other segment is left to delete, and such a record has arrived, At returns a measurement that asks
+// for that copy.
 func (s Segments) At(end int64) Segments {
 	if s.Kept && s.Sealed == 0 && end > s.End {
 		return Segments{Sealed: 1, End: s.End + 1}
@@ -37,61 +43,69 @@ func (s Segments) At(end int64) Segments {
 	return s
 }
 
-// Facts are what is known of a partition. Sizes are in bytes.
+// Facts describe a partition, and are all that [Next] knows of it. Sizes are in bytes.
 type Facts struct {
-	// Enabled is true if the topic is rewritten, and CanRoll if its format has filler and that can be written.
+	// Enabled is true if the topic is rewritten. CanRoll is true if its format has filler, and no roll
+	// has just failed.
 	Enabled, CanRoll bool
 	SegmentSize      int64
 
-	// Base is the committed one.
+	// Base is the base that the journal names.
 	Base Base
 	// Start is the log start offset, and Stored the first offset in the log's segments.
 	Start, Stored int64
-	// The log is compacted before Clean, and a pass may now compact it up to Cleanable.
+	// The log is compacted before the offset Clean, and a pass may now compact it up to Cleanable.
 	Clean, Cleanable int64
-	// Hidden follows the last hidden offset. It is 0 if there is none.
+	// Hidden is the offset after the last hidden record, or 0 if no record is hidden.
 	Hidden int64
-	// Counted is true if the last pass has counted the records that a copy would get.
+	// Counted is true if the last pass's count of the visible records still holds, so that a copy can be
+	// checked against it.
 	Counted bool
-	// Live is what a copy would take, and Garbage what it would free.
+	// Live is the number of bytes that a copy would write, and Garbage the number that it would free.
 	Live, Garbage int64
-	// Crowded is true if the list of hidden offsets has to become shorter.
+	// Crowded is true if the list of hidden offsets takes so much memory that a copy has to shorten it.
 	Crowded bool
 	// Late is true if the log's oldest message has reached max.compaction.lag.ms.
 	Late bool
-	// Expired is true if the base has records before Start, and the first record after it has reached
-	// max.compaction.lag.ms. That record may have deleted one of them, which no pass sees any more.
+	// Expired is true if the base still stores records before Start, and the first record after the base
+	// has reached max.compaction.lag.ms. That record may supersede one of the expired ones, whose value
+	// would then have to be erased. No pass can find that out, because passes begin at Start.
 	Expired bool
 
-	// Segments is nil unless the log has been measured, and those segments are not deleted yet.
+	// Segments is the measurement in use. It is nil before Measure or Roll, and again after Delete.
 	Segments *Segments
 	// Blocked is true while a deletion that has failed must not be repeated.
 	Blocked bool
-	// Measured is the end of this leader's last measurement. It is 0 if a deletion has followed.
+	// Measured is the End of this leader's last measurement, even if that has been discarded. It is 0
+	// if a deletion has followed.
 	Measured int64
 	// Collected is true if this leader has collected the bases since its last copy.
 	Collected bool
 }
 
-// Removed follows the last offset that consumers no longer get. A value that has expired may also have been deleted.
+// Removed returns the offset after the last record that consumers no longer get. That includes the records
+// before the log start offset, because a later record may have superseded one of them too.
 func (f Facts) Removed() int64 { return max(f.Hidden, f.Base.Erased, f.Start) }
 
-// Wasteful reports whether a copy would free as much as it takes. Garbage leaves out what the log stores
-// below the cut: a segment that was active then, or whose deletion was interrupted. Once the log has
-// grown, it takes another copy to delete that.
+// Wasteful reports whether a copy would free at least as many bytes as it writes.
+//
+// Garbage does not count what the log still stores below the cut. That is the segment that was active at
+// the last copy, or segments whose deletion was interrupted. Once the log has grown, a measurement ends
+// beyond the cut, so those stranded segments can be deleted only after another copy.
 func (f Facts) Wasteful() bool {
 	s := f.Segments
 	stranded := s != nil && f.Stored < f.Base.Cut && s.End > f.Base.Cut && s.Sealed*f.SegmentSize >= max(f.Base.Bytes, 1)
 	return stranded || f.Garbage >= max(f.Live, f.SegmentSize)
 }
 
-// unmeasured reports whether a measurement could find sealed segments with records below the cut. If the
-// log has grown, it waits for a pass that has found enough garbage to pay for a copy.
+// unmeasured reports whether the log still stores records below the cut, and a new measurement could lead
+// to their deletion. That holds if this leader has not measured the log since the copy. Otherwise, deleting
+// them takes another copy, so a later pass must have found enough garbage to pay for one.
 func (f Facts) unmeasured() bool {
 	return f.Stored < f.Base.Cut && (f.Measured < f.Base.Cut || f.Measured < f.Clean && f.Garbage >= max(f.Live, 1))
 }
 
-// Next returns the next step.
+// Next returns the next step for a partition. The cleaner calls it again after each step, with new facts.
 func Next(f Facts) Step {
 	s := f.Segments
 	copied := s != nil && s.End <= f.Base.Cut
