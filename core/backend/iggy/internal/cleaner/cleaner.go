@@ -171,7 +171,7 @@ func (c *Cleaner) Round(ctx context.Context, partitions []Partition) {
 		if err := p.Log.TendPin(ctx); err != nil {
 			c.logFailure(ctx, p, err)
 		}
-		if s := p.Settings(); !s.Config.Compact && s.SegmentSize == 0 && before.End() == 0 && before.Base() == (rewrite.Base{}) {
+		if !needsCleaner(p.Settings(), before) {
 			p.Log.Report(ctx, "", nil)
 			continue
 		}
@@ -181,10 +181,17 @@ func (c *Cleaner) Round(ctx context.Context, partitions []Partition) {
 		}
 		c.notes[p.ID] = n
 		err := c.clean(ctx, p, n, free+stateSize(before))
-		c.report(ctx, p, n, c.slow && p.Log.State().Clean() > before.Clean(), err)
+		waited := c.slow && p.Log.State().Clean() > before.Clean()
+		c.report(ctx, p, n, waited, err)
 		free -= stateSize(p.Log.State()) - stateSize(before)
 	}
 	c.slow = time.Since(began) >= slowRound
+}
+
+// needsCleaner reports whether a partition is compacted, may lose segments, or has state from an earlier compaction.
+func needsCleaner(s Settings, state *State) bool {
+	hasState := state.End() != 0 || state.Base() != (rewrite.Base{})
+	return s.Config.Compact || s.SegmentSize != 0 || hasState
 }
 
 func stateSize(s *State) int64 { return int64(len(s.Bytes())) }
@@ -203,7 +210,8 @@ func (c *Cleaner) clean(ctx context.Context, p Partition, n *notes, available in
 	}
 	if p.Rewriter != nil && (p.Settings().Config.Rewrite || p.Log.State().Base() != (rewrite.Base{})) {
 		n.rewriting = cmp.Or(n.rewriting, new(rewriting))
-		return (&rewriteRound{Cleaner: c, rewriting: n.rewriting, p: p, n: n, available: available}).run(ctx)
+		round := rewriteRound{Cleaner: c, rewriting: n.rewriting, p: p, n: n, available: available}
+		return round.run(ctx)
 	}
 	deleteErr := c.deleteSegments(ctx, p, &n.reclaim)
 	state := p.Log.State() // read first, so that SaveState fails if a truncation outdates the extent
@@ -226,8 +234,10 @@ func scan(ctx context.Context, log Log, throttle *compaction.Throttle, from, to 
 		throttled error
 	)
 	err := log.Scan(ctx, from, to, func(r Record) bool {
-		if unpaid += r.Size; unpaid >= step {
-			throttled, unpaid = throttle.Spend(ctx, unpaid), 0
+		unpaid += r.Size
+		if unpaid >= step {
+			throttled = throttle.Spend(ctx, unpaid)
+			unpaid = 0
 		}
 		return throttled == nil && visit(r)
 	})

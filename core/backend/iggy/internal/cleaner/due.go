@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/iggykafka/gateway/core/backend/internal/compaction"
+	"github.com/iggykafka/gateway/core/topicconfig"
 )
 
 // dirtyPart describes a partition's dirty records, and decides when a pass over them is due. It caches
@@ -27,26 +28,22 @@ type dirtyPart struct {
 //
 // Iggy's segments are not visible to the gateway. The dirty records count as Kafka's
 // active segment until segment.ms or segment.bytes would have closed it.
-func (d *dirtyPart) end(ctx context.Context, p Partition, extent Extent, done header, now int64, throttle *compaction.Throttle) (_ int64, err error) {
-	cfg, from := p.Settings().Config, max(done.clean, extent.Start)
+func (d *dirtyPart) end(ctx context.Context, p Partition, extent Extent, done header, now int64, throttle *compaction.Throttle) (int64, error) {
+	cfg := p.Settings().Config
+	from := max(done.clean, extent.Start)
 	if from >= extent.End {
 		return from, nil
 	}
 	if d.from != from {
 		*d = dirtyPart{from: from}
 	}
-	if !d.dated {
-		d.appended, d.dated, err = p.Log.FirstAppended(ctx, from, extent.End)
-		if d.dated = d.dated && err == nil; !d.dated {
-			return from, err
-		}
+	closed, err := d.fillsSegment(ctx, p.Log, &cfg, extent.End, now, throttle)
+	if !closed {
+		return from, err
 	}
-	if now-d.appended < compaction.SegmentMs(&cfg) {
-		if err := d.measure(ctx, p.Log, extent.End, cfg.SegmentBytes, throttle); err != nil || d.bytes < cfg.SegmentBytes {
-			return from, err
-		}
-	}
+
 	kept := min(done.kept, from-extent.Start)
+	// due applies Kafka's rules to a log of two segments: a clean one, and a dirty one up to end.
 	due := func(end, cleanSize, dirtySize int64) bool {
 		return compaction.Plan(cfg, now, from, slices.Values([]compaction.Segment{
 			{Next: from, Size: cleanSize},
@@ -56,8 +53,11 @@ func (d *dirtyPart) end(ctx context.Context, p Partition, extent Extent, done he
 	// The dirty ratio is first computed from numbers of records, which needs no request. If that is too low,
 	// it is computed from bytes, which gives more if the dirty records are larger than the clean ones.
 	dueUpTo := func(end int64) (bool, error) {
-		if end <= from || due(end, kept, end-from) {
-			return end > from, nil
+		if end <= from {
+			return false, nil
+		}
+		if due(end, kept, end-from) {
+			return true, nil
 		}
 		if d.keptSize == 0 && kept > 0 { // an earlier gateway made the last pass
 			stored, err := p.Log.Size(ctx, extent.Start, from, math.MaxInt64, throttle)
@@ -66,23 +66,48 @@ func (d *dirtyPart) end(ctx context.Context, p Partition, extent Extent, done he
 			}
 			d.keptSize = max(stored/(from-extent.Start), 1)
 		}
-		err := d.measure(ctx, p.Log, end, math.MaxInt64, throttle)
-		return err == nil && due(end, kept*d.keptSize, d.bytes), err
-	}
-	end := extent.End
-	isDue, err := dueUpTo(end)
-	if isDue && cfg.MinCompactionLagMs > 0 {
-		if end, err = cleanable(ctx, p, extent, now); err != nil {
-			return from, err
+		if err := d.measure(ctx, p.Log, end, math.MaxInt64, throttle); err != nil {
+			return false, err
 		}
-		if isDue, err = dueUpTo(end); err != nil {
-			return from, err
-		}
+		return due(end, kept*d.keptSize, d.bytes), nil
 	}
+
+	isDue, err := dueUpTo(extent.End)
+	if !isDue {
+		return from, err
+	}
+	if cfg.MinCompactionLagMs <= 0 {
+		return extent.End, nil
+	}
+	// A pass has to leave out the youngest records, so it must be due without them too.
+	end, err := cleanable(ctx, p, extent, now)
+	if err != nil {
+		return from, err
+	}
+	isDue, err = dueUpTo(end)
 	if !isDue {
 		return from, err
 	}
 	return end, nil
+}
+
+// fillsSegment reports whether the dirty records before end are old or large enough for Kafka to close their segment.
+func (d *dirtyPart) fillsSegment(ctx context.Context, log Log, cfg *topicconfig.Config, end, now int64, throttle *compaction.Throttle) (bool, error) {
+	if !d.dated {
+		appended, found, err := log.FirstAppended(ctx, d.from, end)
+		if err != nil || !found {
+			return false, err
+		}
+		d.appended = appended
+		d.dated = true
+	}
+	if now-d.appended >= compaction.SegmentMs(cfg) {
+		return true, nil
+	}
+	if err := d.measure(ctx, log, end, cfg.SegmentBytes, throttle); err != nil {
+		return false, err
+	}
+	return d.bytes >= cfg.SegmentBytes, nil
 }
 
 // cleanable returns the offset up to which a pass may compact the log. It stops before the first record
@@ -98,7 +123,8 @@ func cleanable(ctx context.Context, p Partition, extent Extent, now int64) (int6
 
 // measure sets d.bytes to the size of the dirty records before end. It may stop counting at enough.
 func (d *dirtyPart) measure(ctx context.Context, log Log, end, enough int64, throttle *compaction.Throttle) error {
-	if d.measured == end && (d.bytes < d.enough || d.bytes >= enough) {
+	isExact := d.bytes < d.enough
+	if d.measured == end && (isExact || d.bytes >= enough) {
 		return nil
 	}
 	bytes, err := log.Size(ctx, d.from, end, enough, throttle)

@@ -57,7 +57,9 @@ func (c *Cleaner) compact(ctx context.Context, p Partition, n *notes, old *State
 		return old, err
 	}
 	expired, pending := done.horizons.expire(now.UnixMilli())
-	if end = max(end, from); end == from && len(pending) == len(done.horizons) && !limits.forced {
+	end = max(end, from)
+	tombstonesExpire := len(pending) < len(done.horizons)
+	if end == from && !tombstonesExpire && !limits.forced {
 		n.backlog = false
 		return old, nil
 	}
@@ -94,7 +96,8 @@ func (c *Cleaner) compact(ctx context.Context, p Partition, n *notes, old *State
 	if err := p.Log.SaveState(ctx, old, next); err != nil {
 		return old, err
 	}
-	n.backlog, n.keptBytes = run.keys.End() < end, run.keptBytes
+	n.backlog = run.keys.End() < end
+	n.keptBytes = run.keptBytes
 	n.dirty = dirtyPart{from: run.keys.End(), keptSize: run.keptBytes / max(run.kept, 1)}
 	c.opts.Log.Debug("compacted", zap.String("topic", p.Topic), zap.Int32("partition", p.ID.Index),
 		zap.Int64("to", run.keys.End()), zap.Int64("of", end), zap.Int64("kept", run.kept), zap.Int64("state_bytes", stateSize(next)))
@@ -181,12 +184,16 @@ func (p *pass) judge(r Record) {
 	verdict := p.keys.Judge(r.Record)
 	expired := verdict == compaction.Tombstone && r.Offset < p.expired
 	if expired && p.limits.rewritten && p.hidden.size() > max(p.limits.stateBytes/2, minStateBytes) {
-		expired, p.postponed = false, true
+		expired = false
+		p.postponed = true
 	}
 	if verdict == compaction.Remove || expired {
 		p.hidden.hide(r.Offset, r.Offset+1)
 		return
 	}
-	p.kept, p.keptBytes = p.kept+1, p.keptBytes+r.Size
-	p.newTombstones = p.newTombstones || verdict == compaction.Tombstone && r.Offset >= p.from
+	p.kept++
+	p.keptBytes += r.Size
+	if verdict == compaction.Tombstone && r.Offset >= p.from {
+		p.newTombstones = true
+	}
 }

@@ -60,7 +60,11 @@ func (r *rewriteRound) trim(ctx context.Context, before int64) error {
 func (r *rewriteRound) evict(ctx context.Context) error {
 	limit, e, known := r.p.Settings().RetentionBytes, r.extent, &r.retention
 	if known.limit != limit || known.room == 0 {
-		known.limit, known.end, known.room, known.checked = limit, e.Start, min(limit, math.MaxInt64-1)+1, e.Start
+		// Nothing has been measured for this limit, so the first measurement is due once the whole log exceeds it.
+		known.limit = limit
+		known.end = e.Start
+		known.room = min(limit, math.MaxInt64-1) + 1
+		known.checked = e.Start
 	}
 	if limit < 0 || known.checked == e.End {
 		return nil
@@ -77,28 +81,40 @@ func (r *rewriteRound) evict(ctx context.Context) error {
 	if !ok {
 		return err
 	}
-	excess, start, hidden := visible-limit, e.Start, r.state.Cursor(e.Start)
-	if excess > 0 {
-		err = scan(ctx, r.p.Log, r.throttle(), r.state.NextVisible(e.Start), e.End, func(m Record) bool {
-			if hidden.Hides(m.Offset) {
-				return true
-			}
-			if excess -= m.Size; excess >= 0 {
-				start = m.Offset + 1
-			}
-			return excess > 0
-		})
+	start, err := r.startAfter(ctx, visible-limit)
+	if err != nil {
+		return err
 	}
 	if limit == 0 {
 		start = e.End
 	}
-	if err == nil {
-		err = r.trim(ctx, start)
+	if err := r.trim(ctx, start); err != nil {
+		return err
 	}
-	if err == nil {
-		known.end, known.room, known.checked = e.End, max(limit-visible, limit/growthShare, 1), e.End
+	known.end = e.End
+	known.room = max(limit-visible, limit/growthShare, 1)
+	known.checked = e.End
+	return nil
+}
+
+// startAfter returns the log start offset that drops as many of the oldest visible records as fit into excess bytes.
+func (r *rewriteRound) startAfter(ctx context.Context, excess int64) (int64, error) {
+	start := r.extent.Start
+	if excess <= 0 {
+		return start, nil
 	}
-	return err
+	hidden := r.state.Cursor(start)
+	err := scan(ctx, r.p.Log, r.throttle(), r.state.NextVisible(start), r.extent.End, func(m Record) bool {
+		if hidden.Hides(m.Offset) {
+			return true
+		}
+		excess -= m.Size
+		if excess >= 0 {
+			start = m.Offset + 1
+		}
+		return excess > 0
+	})
+	return start, err
 }
 
 // visibleBytes compacts the log, and returns the size of the records that stay visible. ok is false while
@@ -111,12 +127,17 @@ func (r *rewriteRound) visibleBytes(ctx context.Context) (size int64, ok bool, e
 			return 0, false, nil
 		}
 		end, err := cleanable(ctx, r.p, r.extent, r.opts.Now().UnixMilli())
-		if err == nil {
-			err = r.pass(ctx, true)
-		}
-		if from, size = r.state.Clean(), r.n.keptBytes; err != nil || from < end {
+		if err != nil {
 			return 0, false, err
 		}
+		if err := r.pass(ctx, true); err != nil {
+			return 0, false, err
+		}
+		from = r.state.Clean()
+		if from < end {
+			return 0, false, nil
+		}
+		size = r.n.keptBytes
 	}
 	rest, err := r.recordBytes(ctx, from)
 	return size + rest, err == nil, err

@@ -121,7 +121,8 @@ func (f *failure) pending(now time.Time) error {
 // note records the result of the step. Only an error that is likely to recur starts a backoff.
 func (f *failure) note(err error, now time.Time) {
 	*f = failure{}
-	if err != nil && !errors.Is(err, backend.ErrUnavailable) && !errors.Is(err, backend.ErrOutcomeUnknown) && !errors.Is(err, ErrStale) {
+	transient := errors.Is(err, backend.ErrUnavailable) || errors.Is(err, backend.ErrOutcomeUnknown) || errors.Is(err, ErrStale)
+	if err != nil && !transient {
 		*f = failure{err, now.Add(copyBackoff)}
 	}
 }
@@ -175,9 +176,12 @@ func (r *rewriteRound) run(ctx context.Context) error {
 // refresh reads the state and the extent. It forgets all notes if something else has replaced the state.
 func (r *rewriteRound) refresh(ctx context.Context) (err error) {
 	if state := r.p.Log.State(); state != r.state {
-		*r.rewriting, r.n.dirty, r.n.keptBytes = rewriting{state: state}, dirtyPart{}, 0
+		*r.rewriting = rewriting{state: state}
+		r.n.dirty = dirtyPart{}
+		r.n.keptBytes = 0
 	}
-	if r.extent, err = r.p.Log.Extent(ctx); err == nil && r.p.Log.State() != r.state { // reading the extent has adopted a base
+	r.extent, err = r.p.Log.Extent(ctx)
+	if err == nil && r.p.Log.State() != r.state { // reading the extent has adopted a base
 		return r.refresh(ctx)
 	}
 	return err
@@ -201,10 +205,19 @@ func (r *rewriteRound) facts(ctx context.Context) (f rewrite.Facts, err error) {
 	}
 	settings, e, now := r.p.Settings(), r.extent, r.opts.Now()
 	f = rewrite.Facts{
-		Enabled: r.enabled(), CanRoll: settings.Config.BatchFormat && r.rolling.pending(now) == nil, SegmentSize: settings.SegmentSize,
-		Base: r.state.Base(), Start: e.Start, Stored: e.Stored, Clean: max(r.state.Clean(), e.Start), Hidden: r.state.HiddenEnd(),
-		Counted: r.state.Start() == e.Start && !r.miscounted, Crowded: r.crowded(),
-		Blocked: r.deleting.pending(now) != nil, Measured: r.measured, Collected: r.collected,
+		Enabled:     r.enabled(),
+		CanRoll:     settings.Config.BatchFormat && r.rolling.pending(now) == nil,
+		SegmentSize: settings.SegmentSize,
+		Base:        r.state.Base(),
+		Start:       e.Start,
+		Stored:      e.Stored,
+		Clean:       max(r.state.Clean(), e.Start),
+		Hidden:      r.state.HiddenEnd(),
+		Counted:     r.state.Start() == e.Start && !r.miscounted,
+		Crowded:     r.crowded(),
+		Blocked:     r.deleting.pending(now) != nil,
+		Measured:    r.measured,
+		Collected:   r.collected,
 	}
 	if !f.Enabled {
 		return f, nil
@@ -216,7 +229,8 @@ func (r *rewriteRound) facts(ctx context.Context) (f rewrite.Facts, err error) {
 		r.recalled = true
 	}
 	if r.segments != nil {
-		if f.Segments = new(r.segments.At(e.End)); f.Clean < f.Segments.End {
+		f.Segments = new(r.segments.At(e.End))
+		if f.Clean < f.Segments.End {
 			if f.Cleanable, err = cleanable(ctx, r.p, e, now.UnixMilli()); err != nil {
 				return f, err
 			}
@@ -236,13 +250,19 @@ func (r *rewriteRound) facts(ctx context.Context) (f rewrite.Facts, err error) {
 func (r *rewriteRound) checkDeadline(ctx context.Context, f *rewrite.Facts, ms int64) error {
 	oldest, err := r.oldest.get(f.Stored, func() (int64, error) { return r.p.Rewriter.Oldest(ctx) })
 	f.Late = oldest < ms
-	if from := max(f.Base.Cut, f.Stored); err == nil && f.Late && f.Base.Records > 0 && f.Base.Start < f.Start && from < r.extent.End {
-		oldest, err = r.afterBase.get(from, func() (int64, error) {
-			first, _, err := r.p.Log.FirstAppended(ctx, from, r.extent.End)
-			return first, err
-		})
-		f.Expired = oldest < ms
+	if err != nil || !f.Late {
+		return err
 	}
+	baseHasExpiredRecords := f.Base.Records > 0 && f.Base.Start < f.Start
+	afterBase := max(f.Base.Cut, f.Stored)
+	if !baseHasExpiredRecords || afterBase >= r.extent.End {
+		return nil
+	}
+	appended, err := r.afterBase.get(afterBase, func() (int64, error) {
+		first, _, err := r.p.Log.FirstAppended(ctx, afterBase, r.extent.End)
+		return first, err
+	})
+	f.Expired = appended < ms
 	return err
 }
 
@@ -260,14 +280,19 @@ func (r *rewriteRound) estimate(ctx context.Context, end int64) (sizes, error) {
 	if err == nil && e.Start > first {
 		retained, err = r.p.Log.Size(ctx, e.Start, end, math.MaxInt64, r.throttle())
 	}
-	// If an earlier leader has made the last pass, only the numbers of records are known.
-	kept := float64(r.state.Kept())
-	live := min(retained, cmp.Or(r.n.keptBytes, int64(float64(retained)*kept/max(kept+float64(hidden), 1))))
+	live := r.n.keptBytes
+	if live == 0 {
+		// An earlier leader has made the last pass, so only the numbers of kept and hidden records are known.
+		kept := float64(r.state.Kept())
+		live = int64(float64(retained) * kept / max(kept+float64(hidden), 1))
+	}
+	live = min(live, retained)
 	return sizes{live, all - live}, err
 }
 
 func (r *rewriteRound) throttle() *compaction.Throttle { return compaction.NewThrottle(r.opts.Rate) }
 
+// do carries out one step. An error ends the partition's round.
 func (r *rewriteRound) do(ctx context.Context, step rewrite.Step, f rewrite.Facts) (err error) {
 	switch step {
 	case rewrite.Wait:
@@ -291,8 +316,11 @@ func (r *rewriteRound) do(ctx context.Context, step rewrite.Step, f rewrite.Fact
 		err = r.write(ctx, &r.copying, estimate, func() error { return r.copy(ctx, estimate) })
 	case rewrite.Delete:
 		err = r.p.Rewriter.Delete(ctx, r.state, *r.segments)
-		if r.deleting.note(err, r.opts.Now()); err == nil || errors.Is(err, ErrStale) {
-			r.segments, r.measured, r.oldest.valid = nil, 0, false
+		r.deleting.note(err, r.opts.Now())
+		if err == nil || errors.Is(err, ErrStale) {
+			r.segments = nil
+			r.measured = 0
+			r.oldest.valid = false
 		} else if r.deleting.err != nil {
 			return nil // the other steps go on
 		}
@@ -339,7 +367,11 @@ func (r *rewriteRound) hold(ctx context.Context, f rewrite.Facts) error {
 		}
 		return err
 	}
-	if f.Late && r.opts.Now().Add(-holdAllowance).UnixMilli()-r.segments.Appended > r.p.Settings().Config.MinCompactionLagMs {
+	if !f.Late {
+		return nil
+	}
+	ageBeyondAllowance := r.opts.Now().Add(-holdAllowance).UnixMilli() - r.segments.Appended
+	if ageBeyondAllowance > r.p.Settings().Config.MinCompactionLagMs {
 		return errOverdue
 	}
 	return nil
@@ -347,10 +379,14 @@ func (r *rewriteRound) hold(ctx context.Context, f rewrite.Facts) error {
 
 // rest ends a round in which nothing more is due.
 func (r *rewriteRound) rest(ctx context.Context, f rewrite.Facts) error {
-	// The log has grown since the measurement. Unless a step still depends on that measurement, it is
+	// If the log has grown since the measurement, and no step depends on that measurement, it is
 	// discarded, because a new one will let the next deletion include more segments.
-	if s := f.Segments; s != nil && s.End < r.extent.End && (s.Sealed == 0 || !s.Rolled && s.End > f.Base.Cut && !f.Wasteful() && !f.Late) {
-		r.segments = nil
+	if s := f.Segments; s != nil && s.End < r.extent.End {
+		copied := s.End <= f.Base.Cut
+		stillNeeded := s.Rolled || copied || f.Wasteful() || f.Late
+		if s.Sealed == 0 || !stillNeeded {
+			r.segments = nil
+		}
 	}
 	if !f.Enabled && !f.Base.Exists() && f.Base != (rewrite.Base{}) { // the dropped base has been collected, so its name can go
 		return r.save(ctx, r.state.WithBase(rewrite.Base{}))
@@ -382,7 +418,9 @@ func (r *rewriteRound) pass(ctx context.Context, forced bool) error {
 			continue
 		}
 		if next != r.state {
-			r.state, r.miscounted, r.maxKeys = next, false, min(2*r.maxKeys, r.opts.MaxKeys)
+			r.state = next
+			r.miscounted = false
+			r.maxKeys = min(2*r.maxKeys, r.opts.MaxKeys)
 		}
 		return err
 	}
@@ -400,13 +438,15 @@ func (r *rewriteRound) copy(ctx context.Context, estimate int64) error {
 		return err
 	}
 	next, err := r.state.rewritten(base)
-	if err == nil {
-		err = r.save(ctx, next)
+	if err != nil {
+		return err
 	}
-	if err == nil {
-		r.n.keptBytes, r.leastBytes = base.Bytes, 0
-		r.opts.Log.Debug("rewritten", zap.String("topic", r.p.Topic), zap.Int32("partition", r.p.ID.Index),
-			zap.Stringer("base", base.Name), zap.Int64("records", base.Records), zap.Int64("bytes", base.Bytes))
+	if err := r.save(ctx, next); err != nil {
+		return err
 	}
-	return err
+	r.n.keptBytes = base.Bytes
+	r.leastBytes = 0
+	r.opts.Log.Debug("rewritten", zap.String("topic", r.p.Topic), zap.Int32("partition", r.p.ID.Index),
+		zap.Stringer("base", base.Name), zap.Int64("records", base.Records), zap.Int64("bytes", base.Bytes))
+	return nil
 }

@@ -77,7 +77,9 @@ func Decode(b []byte) (*State, error) {
 			s.index = append(s.index, checkpoint{d.position, s.end, s.hidden})
 		}
 		distance, length := d.next(), d.next()
-		if length == 0 || distance == 0 && i > 0 || distance > math.MaxInt64-s.end || length > math.MaxInt64-s.end-distance {
+		touchesPrevious := distance == 0 && i > 0
+		overflows := distance > math.MaxInt64-s.end || length > math.MaxInt64-s.end-distance
+		if length == 0 || touchesPrevious || overflows {
 			return nil, ErrCorrupt
 		}
 		s.end += distance + length
@@ -200,7 +202,8 @@ func (s *State) Cursor(from int64) Cursor {
 	if from >= s.end || len(s.index) == 0 {
 		return Cursor{first: math.MaxInt64, next: math.MaxInt64, hidden: s.hidden}
 	}
-	at := s.index[max(0, sort.Search(len(s.index), func(i int) bool { return s.index[i].previous > from })-1)]
+	firstBeyond := sort.Search(len(s.index), func(i int) bool { return s.index[i].previous > from })
+	at := s.index[max(0, firstBeyond-1)]
 	c := Cursor{decoder: decoder{b: s.encoded, position: at.position}, first: at.previous, next: at.previous, hidden: at.hidden}
 	c.advance()
 	c.seek(from)
@@ -313,7 +316,8 @@ func (b *builder) copyBefore(offset int64) {
 
 // add extends the current range if the new one touches it, and otherwise begins another.
 func (b *builder) add(first, next int64) {
-	if first = max(first, b.start); first >= next {
+	first = max(first, b.start)
+	if first >= next {
 		return
 	}
 	if first > b.next {
@@ -340,7 +344,10 @@ func (b *builder) finish(h header) (*State, error) {
 	for _, z := range h.horizons {
 		head = appendInts(head, z.before, z.at)
 	}
-	s, err := Decode(append(append(make([]byte, 0, len(head)+len(b.encoded)), head...), b.encoded...))
+	encoded := make([]byte, 0, len(head)+len(b.encoded))
+	encoded = append(encoded, head...)
+	encoded = append(encoded, b.encoded...)
+	s, err := Decode(encoded)
 	return s.WithBase(b.base), err
 }
 

@@ -75,7 +75,8 @@ func (c *Cleaner) report(ctx context.Context, p Partition, n *notes, waited bool
 		p.Log.Report(ctx, "", nil)
 		return
 	}
-	if n.troubled++; n.troubled >= troubledRounds {
+	n.troubled++
+	if n.troubled >= troubledRounds {
 		p.Log.Report(ctx, problem, err)
 	}
 }

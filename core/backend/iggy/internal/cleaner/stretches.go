@@ -35,7 +35,9 @@ func (s *stretches) add(r Record) {
 	if r.Offset != s.last.next {
 		s.last.first, s.bytes = r.Offset, 0
 	}
-	if s.last.next, s.bytes = r.Offset+1, s.bytes+r.Size; s.bytes >= stretchBytes {
+	s.last.next = r.Offset + 1
+	s.bytes += r.Size
+	if s.bytes >= stretchBytes {
 		s.full = append(s.full, s.last)
 		s.last.first, s.bytes = s.last.next, 0
 	}
@@ -45,7 +47,8 @@ func (s *stretches) add(r Record) {
 func (s *stretches) without(offsets iter.Seq[int64]) (left []stretch) {
 	has := make([]bool, len(s.full))
 	for offset := range offsets {
-		if i := sort.Search(len(s.full), func(i int) bool { return s.full[i].next > offset }); i < len(s.full) && s.full[i].first <= offset {
+		i := sort.Search(len(s.full), func(i int) bool { return s.full[i].next > offset })
+		if i < len(s.full) && s.full[i].first <= offset {
 			has[i] = true
 		}
 	}

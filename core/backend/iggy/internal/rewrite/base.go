@@ -61,7 +61,8 @@ func (b Base) Limited(end int64) Base {
 	if end <= b.Start {
 		return b.Dropped()
 	}
-	b.Cut, b.Erased = end, min(b.Erased, end)
+	b.Cut = end
+	b.Erased = min(b.Erased, end)
 	return b
 }
 
@@ -79,5 +80,7 @@ func (b Base) Replaces(other Name, start, end int64) bool {
 	if b.Exists() && other == b.Name {
 		return false
 	}
-	return other.Cut > end || other.Generation <= b.Name.Generation && other.Cut <= max(b.Cut, start)
+	hasLostRecords := other.Cut > end
+	isSuperseded := other.Generation <= b.Name.Generation && other.Cut <= max(b.Cut, start)
+	return hasLostRecords || isSuperseded
 }

@@ -93,22 +93,44 @@ func (f Facts) Removed() int64 { return max(f.Hidden, f.Base.Erased, f.Start) }
 // the last copy, or segments whose deletion was interrupted. Once the log has grown, a measurement ends
 // beyond the cut, so those stranded segments can be deleted only after another copy.
 func (f Facts) Wasteful() bool {
+	if f.Garbage >= max(f.Live, f.SegmentSize) {
+		return true
+	}
 	s := f.Segments
-	stranded := s != nil && f.Stored < f.Base.Cut && s.End > f.Base.Cut && s.Sealed*f.SegmentSize >= max(f.Base.Bytes, 1)
-	return stranded || f.Garbage >= max(f.Live, f.SegmentSize)
+	if s == nil {
+		return false
+	}
+	hasStrandedSegments := f.Stored < f.Base.Cut && s.End > f.Base.Cut
+	theyOutweighTheBase := s.Sealed*f.SegmentSize >= max(f.Base.Bytes, 1)
+	return hasStrandedSegments && theyOutweighTheBase
 }
 
 // unmeasured reports whether the log still stores records below the cut, and a new measurement could lead
 // to their deletion. That holds if this leader has not measured the log since the copy. Otherwise, deleting
 // them takes another copy, so a later pass must have found enough garbage to pay for one.
 func (f Facts) unmeasured() bool {
-	return f.Stored < f.Base.Cut && (f.Measured < f.Base.Cut || f.Measured < f.Clean && f.Garbage >= max(f.Live, 1))
+	if f.Stored >= f.Base.Cut {
+		return false
+	}
+	notMeasuredSinceCopy := f.Measured < f.Base.Cut
+	anotherCopyPays := f.Measured < f.Clean && f.Garbage >= max(f.Live, 1)
+	return notMeasuredSinceCopy || anotherCopyPays
 }
+
+// lateInLog reports whether max.compaction.lag.ms has passed while the log's segments store a removed record.
+func (f Facts) lateInLog() bool { return f.Late && f.Stored < f.Removed() }
+
+// lateHidden reports whether max.compaction.lag.ms has passed while a record that no copy has left out yet
+// is hidden, or may be superseded. That record can be in the base.
+func (f Facts) lateHidden() bool { return (f.Late && f.Hidden > 0) || f.Expired }
 
 // Next returns the next step for a partition. The cleaner calls it again after each step, with new facts.
 func Next(f Facts) Step {
 	s := f.Segments
+	// copied is true if the base already covers all the measured segments.
 	copied := s != nil && s.End <= f.Base.Cut
+
+	// First finish the previous rewrite.
 	switch {
 	case f.Enabled && copied && s.Sealed > 0 && !f.Blocked:
 		return Delete
@@ -119,22 +141,39 @@ func Next(f Facts) Step {
 	case !f.Enabled:
 		return Wait
 	}
-	// A removed record is overdue in the log's segments, or only hidden for too long.
-	lateInLog, lateHidden := f.Late && f.Stored < f.Removed(), f.Late && f.Hidden > 0 || f.Expired
-	wasteful := f.Wasteful()
-	switch {
-	case lateInLog && f.CanRoll && (s == nil || !s.Rolled):
+
+	// A new rewrite begins with a measurement.
+	rolled := s != nil && s.Rolled
+	if f.lateInLog() && f.CanRoll && !rolled {
 		return Roll
-	case s == nil && (lateInLog || lateHidden || wasteful || f.Crowded || f.unmeasured()):
-		return Measure
-	case f.Crowded:
-	case !wasteful && !lateHidden && !(lateInLog && s.Sealed > 0 && !copied):
+	}
+	if s == nil {
+		if f.lateInLog() || f.lateHidden() || f.Wasteful() || f.Crowded || f.unmeasured() {
+			return Measure
+		}
 		return Wait
-	case f.Clean < s.End && f.Cleanable < s.End: // an open transaction, or min.compaction.lag.ms
+	}
+
+	// To shorten the list of hidden offsets, a copy need not reach the measured end.
+	if f.Crowded {
+		return countOrCopy(f)
+	}
+	erasesLateSegments := f.lateInLog() && s.Sealed > 0 && !copied
+	copyIsDue := f.Wasteful() || f.lateHidden() || erasesLateSegments
+	switch {
+	case !copyIsDue:
+		return Wait
+	case f.Clean >= s.End:
+		return countOrCopy(f)
+	case f.Cleanable < s.End: // an open transaction, or min.compaction.lag.ms
 		return Hold
-	case f.Clean < s.End:
+	default:
 		return Pass
 	}
+}
+
+// countOrCopy returns Copy, unless a pass first has to count the records against which the copy is checked.
+func countOrCopy(f Facts) Step {
 	if !f.Counted {
 		return Pass
 	}
