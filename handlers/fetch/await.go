@@ -6,6 +6,7 @@ import (
 
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/internal/storage"
+	"github.com/iggykafka/gateway/internal/storage/gapmarker"
 )
 
 // This file implements the long poll of Fetch. The request counts the bytes that are available in
@@ -63,12 +64,14 @@ const maxBackOff = 500 * time.Millisecond
 
 // countedButReadNothing reports whether the store counted available bytes, but the reads returned
 // neither records nor an error. If that empty response were sent at once, the client would retry in
-// a busy loop.
+// a busy loop. The placeholder of a wide gap is no better, because Sarama moves only one offset
+// for it.
 func (fs *fetchState) countedButReadNothing() bool {
 	counted := false
 	for i := range fs.entries {
 		e := &fs.entries[i]
-		if len(e.records) > 0 || e.code != 0 || e.diverging != nil {
+		read := len(e.records) > 0 && !gapmarker.IsWidePlaceholder(e.records, e.requested.FetchOffset)
+		if read || e.code != 0 || e.diverging != nil {
 			return false
 		}
 		counted = counted || e.available > 0

@@ -14,6 +14,7 @@ import (
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/core/handlertest"
 	"github.com/iggykafka/gateway/handlers/fetch"
+	"github.com/iggykafka/gateway/internal/storage/gapmarker"
 )
 
 // waiting is a request that waits up to a minute for min bytes.
@@ -225,6 +226,45 @@ func TestWaitsBeforeUnreadableRecords(t *testing.T) {
 			require.Zero(t, p.ErrorCode, name)
 			require.Empty(t, p.RecordBatches, name)
 			require.Equal(t, c.took, time.Since(began), name)
+		})
+	}
+}
+
+// gap counts records, but has only a gap of a width.
+type gap struct {
+	*fake
+	width int64
+}
+
+func (g gap) Read(_ context.Context, r backend.Read) ([]byte, backend.Bounds, error) {
+	end := r.Offset + g.width
+	return gapmarker.AppendPlaceholder(nil, r.Offset, end-1), backend.Bounds{End: end}, nil
+}
+
+// Sarama fetches once for each offset of a placeholder, and would never get through a wide gap.
+func TestOnlyAWidePlaceholderWaits(t *testing.T) {
+	for name, c := range map[string]struct {
+		version int16
+		width   int64
+		wait    time.Duration
+	}{
+		"a wide placeholder":   {10, 1 << 31, 200 * time.Millisecond},
+		"a narrow placeholder": {10, 1 << 20, 0},
+		"a marker":             {11, 1 << 31, 0},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			f := store("t")
+			f.add(t, "t", 0, 100, 100)
+			partition := kmsg.NewFetchRequestTopicPartition()
+			partition.FetchOffset, partition.PartitionMaxBytes = 1, 1000
+			req := kmsg.NewPtrFetchRequest()
+			req.Version, req.MinBytes, req.MaxWaitMillis = c.version, 1, 200
+			req.Topics = []kmsg.FetchRequestTopic{{Topic: "t", Partitions: []kmsg.FetchRequestTopicPartition{partition}}}
+			began := time.Now()
+			resp, err := fetch.New(gap{f, c.width}, limits).Handle(t.Context(), handler.Call{}, req)
+			require.NoError(t, err, name)
+			require.NotEmpty(t, resp.(*kmsg.FetchResponse).Topics[0].Partitions[0].RecordBatches, name)
+			require.Equal(t, c.wait, time.Since(began), name)
 		})
 	}
 }

@@ -65,6 +65,17 @@ func AppendPlaceholder(dst []byte, first, last int64) []byte {
 	return b.Finish(int32(min(last-base, MaxPlaceholderOffsets))) // #nosec G115 -- at most math.MaxInt32
 }
 
+// IsWidePlaceholder reports whether batches are one placeholder for a consumer at an offset, which
+// covers too many offsets to pass them one at a time, as Sarama does.
+func IsWidePlaceholder(batches []byte, offset int64) bool {
+	const wide = 1 << 30
+	b, rest, err := record.Parse(batches)
+	if err != nil || len(rest) > 0 {
+		return false
+	}
+	return b.LastOffsetDelta >= wide && b.Count == 1 && b.BaseOffset == offset-1 && b.BaseTimestamp == -1
+}
+
 // For returns what to send in place of batches that cover offsets from an offset on, but have no
 // record there: a marker, or else a placeholder. It returns nil for any other batches.
 func For(ctx context.Context, fetchVersion int16, batches []byte, offset int64) []byte {
