@@ -11,21 +11,23 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
 )
 
-// Connected is a lease that has to be proved after each new connection to Iggy. A server that has
-// restarted may have lost the end of the journal, and then another gateway can take over at once.
+// Connected adds a check to a lease: after each new connection to Iggy, the holder must prove that it still has the
+// lease. The server may have restarted and lost the end of the journal. Another gateway can then take over at once,
+// without waiting for the grace.
 type Connected struct {
-	// Held checks the lease otherwise.
-	Held  func(context.Context) error
+	// Held is the usual check of the lease, by time.
+	Held func(context.Context) error
+	// Prove returns nil if the gateway still has the lease according to the server as it is now. It usually writes.
 	Prove func(context.Context) error
-	// Generation is driver.Driver.Generation.
+	// Generation is driver.Driver.Generation, which rises when the driver reconnects.
 	Generation func() uint64
 
-	proved  atomic.Uint64      // the generation before the last proof
-	proving singleflight.Group // by generation
+	proved  atomic.Uint64      // the generation that was current when the last successful proof began
+	proving singleflight.Group // the proofs in flight, by generation
 }
 
-// UnlessSameRun returns a Connected.Prove that calls prove only if the server's process may be another
-// than at the last proof. The same process has lost nothing, and asking for it needs no write.
+// UnlessSameRun returns a function for Connected.Prove that skips prove if the server's process is known to be the same
+// as at the last proof. A server that has not restarted has lost nothing, and reading its run ID needs no write.
 func UnlessSameRun(server driver.Driver, prove func(context.Context) error) func(context.Context) error {
 	var proved atomic.Pointer[string]
 	return func(ctx context.Context) error {
@@ -41,7 +43,7 @@ func UnlessSameRun(server driver.Driver, prove func(context.Context) error) func
 	}
 }
 
-// Current implements fence.Lease. One proof serves all callers that have seen a generation.
+// Current implements fence.Lease. Concurrent callers that see the same generation share one proof.
 func (l *Connected) Current(ctx context.Context) error {
 	generation := l.Generation()
 	if generation <= l.proved.Load() {

@@ -13,29 +13,31 @@ import (
 const (
 	// RenewalsPerGrace is how often a holder asks for a confirmation within its grace.
 	RenewalsPerGrace = 3
-	// awaitedGraces is how long, after the last confirmation, callers wait for the next one. That
-	// covers the two slow writes that it takes to store a longer grace.
+	// awaitedGraces is how many graces after the last confirmation callers still wait for the next one. That is long
+	// enough for the two slow writes that it takes to store a longer grace.
 	awaitedGraces = 6
-	// minGrace keeps renewals from becoming a load.
+	// minGrace is the shortest grace. With a shorter one, the frequent renewals would become a load.
 	minGrace = 500 * time.Millisecond
 )
 
-// ErrUnconfirmed is the error of a lease that may have a successor.
+// ErrUnconfirmed means that the lease has no recent confirmation, so another gateway may have taken over.
 var ErrUnconfirmed = fmt.Errorf("%w: the gateway cannot confirm its lease", backend.ErrUnavailable)
 
-// Grace returns the grace of all leases for a value of iggy.lease_time.
+// Grace returns the usual grace of both kinds of lease, for a value of iggy.lease_time.
 func Grace(leaseTime time.Duration) time.Duration { return min(max(leaseTime/8, minGrace), leaseTime) }
 
-// Usable returns the part of a time that a holder uses. It leaves a tenth, because clocks run at
-// different rates.
+// Usable returns the part of a duration or a grace in which the holder acts. The holder leaves a tenth unused, because
+// another gateway's clock may run faster.
 func Usable(d time.Duration) time.Duration { return d - d/10 }
 
-// Lease is safe for concurrent use.
+// Lease is the holder's own record of its lease. It tells whether the holder may act now. It is safe for concurrent
+// use.
 type Lease struct {
+	// duration is how long a grant lasts. usual is the grace while writes are fast.
 	duration, usual    time.Duration
-	grace              atomic.Int64
-	granted, confirmed moment
-	advanced           tasks.Signal
+	grace              atomic.Int64 // the grace in use, as a time.Duration
+	granted, confirmed moment       // the times of the latest grant and the latest confirmation
+	advanced           tasks.Signal // notified at each confirmation
 }
 
 // New returns a lease that has not been granted.
@@ -45,27 +47,27 @@ func New(duration, grace time.Duration) *Lease {
 	return l
 }
 
-// Proposing is called before a grace is sent to the journal. A shorter one applies at once, because
-// a standby may read it before the holder learns that it is stored.
+// Proposing must be called before the holder writes a grace to the journal. If that grace is shorter than the one in
+// use, it applies at once, because a standby may read it before the holder learns that it is stored.
 func (l *Lease) Proposing(grace time.Duration) { l.grace.Store(int64(min(grace, l.graceInUse()))) }
 
-// Stored is called when the journal's last record is the holder's own, and the journal has that grace.
-// One goroutine calls Proposing and Stored.
+// Stored makes grace the grace in use. Call it when the journal has that grace, and the journal's last record is the
+// holder's own. Proposing, Stored and Doubt must all be called by one goroutine.
 func (l *Lease) Stored(grace time.Duration) { l.grace.Store(int64(grace)) }
 
-// Doubt is called, by the same goroutine, after any sign that the server has restarted. It may have lost
-// the record with a longer grace, so the usual one applies until Stored is called again.
+// Doubt returns to the usual grace until the next call of Stored. Call it after any sign that the server has restarted,
+// because the server may have lost the record with a longer grace.
 func (l *Lease) Doubt() { l.Proposing(l.usual) }
 
 func (l *Lease) graceInUse() time.Duration { return time.Duration(l.grace.Load()) }
 
-// Grant records a grant, which is a confirmation too. requested is a time before its request.
+// Grant records a grant, which is a confirmation too. requested is a time before the holder asked for it.
 func (l *Lease) Grant(requested time.Time) {
 	l.granted.advance(requested)
 	l.Confirm(requested)
 }
 
-// Confirm records that no successor had begun to take over at some moment after a time.
+// Confirm records a confirmation: at the given time, or later, no other gateway had begun to take over.
 func (l *Lease) Confirm(at time.Time) {
 	l.confirmed.advance(at)
 	l.advanced.Notify()
@@ -87,11 +89,12 @@ func (l *Lease) confirmedAt(now time.Time) bool {
 	return l.confirmed.within(Usable(l.graceInUse()), now)
 }
 
-// Awaitable reports whether Await would succeed or wait.
+// Awaitable reports whether the last confirmation is so recent that Await would succeed or wait, and not fail at once.
 func (l *Lease) Awaitable() bool { return l.confirmed.within(awaitedGraces*l.graceInUse(), time.Now()) }
 
-// Await returns nil if no successor had taken over at some moment of the call. Beyond the grace it
-// waits for a confirmation, until ctx ends, ended is closed, or none has come for a while.
+// Await returns nil if, at some moment during the call, no other gateway had taken over. If the grace is over, it waits
+// for a confirmation. It returns ErrUnconfirmed when ctx ends, when ended is closed, or when the last confirmation is
+// awaitedGraces graces old.
 func (l *Lease) Await(ctx context.Context, ended <-chan struct{}) error {
 	if l.Confirmed() {
 		return nil
@@ -113,7 +116,7 @@ func (l *Lease) Await(ctx context.Context, ended <-chan struct{}) error {
 	}
 }
 
-// moment is a time that only advances.
+// moment is a time that never moves back. It is safe for concurrent use.
 type moment struct{ at atomic.Pointer[time.Time] }
 
 func (m *moment) load() time.Time {
@@ -133,8 +136,8 @@ func (m *moment) advance(to time.Time) {
 
 func (m *moment) within(d time.Duration, now time.Time) bool { return Within(m.load(), d, now) }
 
-// Within reports whether less than d has passed since a time. It uses both clocks: the monotonic one
-// stops while the machine sleeps, and the wall clock can be set back.
+// Within reports whether less than d has passed between since and now. The monotonic clock and the wall clock must both
+// say so: the first stops while the machine sleeps, and the second can be set back.
 func Within(since time.Time, d time.Duration, now time.Time) bool {
 	return now.Sub(since) < d && now.Round(0).Sub(since.Round(0)) < d
 }

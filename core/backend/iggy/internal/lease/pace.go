@@ -6,20 +6,22 @@ import (
 )
 
 const (
-	// SlowMemory is how long slow writes extend timeouts, and are reported.
+	// SlowMemory is for how long a slow write is remembered. During that time it can extend timeouts, and be reported.
 	SlowMemory = 30 * time.Second
-	// notable is the time of the fastest write that a Pace remembers. It needs no longer grace than minGrace.
+	// notable is the duration from which a write counts as slow. For faster writes, minGrace is enough.
 	notable = minGrace / 5
-	// maxAllowance bounds Allowance, because a client's heartbeats wait behind its commit.
+	// maxAllowance bounds Allowance, because a client's heartbeats wait behind its offset commit.
 	maxAllowance = 12 * time.Second
 )
 
-// Pace predicts how long the journal's next write takes. The zero value is ready to use.
+// Pace predicts how long the journal's next write will take, so that the holder can lengthen its grace and its timeouts
+// while Iggy's disk is slow. The zero value is ready to use.
 //
-// A single slow write counts only until the next write, so that a hiccup does not delay a failover.
+// A single slow write counts only until the next write. Otherwise one hiccup would lengthen the grace, and with it a
+// failover.
 type Pace struct {
-	last    time.Duration
-	notable []write // of the last SlowMemory, oldest first
+	last    time.Duration // the duration of the last write
+	notable []write       // the slow writes of the last SlowMemory, oldest first
 }
 
 type write struct {
@@ -36,19 +38,20 @@ func (p *Pace) Wrote(now time.Time, took time.Duration) {
 	}
 }
 
-// Recurring returns the longest time that two writes have taken within SlowMemory, or 0.
+// Recurring returns the duration of the second slowest write within SlowMemory, or 0 if fewer than two were slow.
 func (p *Pace) Recurring(now time.Time) time.Duration {
 	_, second := p.slowest(now, SlowMemory)
 	return second
 }
 
-// Expected returns the time to plan for: that of the last write, or of a slow one that recurs and
-// has done so within a period.
+// Expected returns the duration to plan for. That is the duration of the last write, unless slow writes recur: then it
+// is at least Recurring, or the slowest write of the given period if that was faster.
 func (p *Pace) Expected(now time.Time, period time.Duration) time.Duration {
 	recent, _ := p.slowest(now, period)
 	return max(p.last, min(recent, p.Recurring(now)))
 }
 
+// slowest returns the durations of the two slowest notable writes that ended within period.
 func (p *Pace) slowest(now time.Time, period time.Duration) (first, second time.Duration) {
 	for _, w := range p.notable {
 		if now.Sub(w.ended) < period {
@@ -58,9 +61,13 @@ func (p *Pace) slowest(now time.Time, period time.Duration) (first, second time.
 	return first, second
 }
 
-// Grace returns the grace for the holder of the journal, whose usable part outlasts two writes and the pause
-// between them. It grows in large steps, so that it rarely changes, but by at most a quarter of the lease
-// time: after a crash, the members' leases have to outlast the grace and a slow takeover.
+// Grace returns the grace that the holder of the journal should use. Its usable part must outlast two writes and the
+// pause between them, or the holder would have to wait for each confirmation.
+//
+// Starting from the usual grace, the result doubles until it is long enough, so that it rarely changes. But one step
+// adds at most a quarter of the lease time, because after a crash, the members' leases have to outlast this grace and a
+// slow takeover. With a lease time of 10 s, the graces are 1.25 s, 2.5 s, 5 s, 7.5 s and 9 s. Writes of 1 s need 2.8 s,
+// and get 5 s.
 func (p *Pace) Grace(now time.Time, usual, leaseTime time.Duration) time.Duration {
 	grace, needed := usual, p.Expected(now, leaseTime/2)*5/2+usual/4
 	for 0 < grace && grace < needed {
@@ -69,7 +76,7 @@ func (p *Pace) Grace(now time.Time, usual, leaseTime time.Duration) time.Duratio
 	return max(usual, min(grace, Usable(leaseTime)))
 }
 
-// Allowance returns what slow writes add to a timeout. A commit waits for the write in flight and for
-// its own. At the end of a compaction of the journal, three more come in between. A member's
-// commit also waits for the member's previous call.
+// Allowance returns how much to add to the timeout of a commit, if one write to the journal takes the given time. It
+// allows for seven writes. A commit waits for the write in flight, and then for its own. At the end of a compaction of
+// the journal, three more come in between. A member's commit also waits for the member's previous call.
 func Allowance(write time.Duration) time.Duration { return min(7*write, maxAllowance) }

@@ -2,13 +2,19 @@ package lease
 
 import "time"
 
+// A standby polls the journal, and may claim it once the owner has certainly stopped acting. The proof is the owner's
+// "silence": the time in which the standby could poll and found no new record. After a silence of one grace, a claim is
+// safe. But a takeover has a cost, so the standby claims that early only if the owner seems to have crashed. Otherwise
+// it waits until the owner's lease has nearly run out.
+
 const (
 	// PollInterval is the time between two polls of a standby.
 	PollInterval = 100 * time.Millisecond
-	// A slow poll adds at most this fraction of the lease's duration to the owner's silence, because
-	// the owner has probably waited for the server too.
+	// If a poll is slow, the owner has probably had to wait for the server too. So one poll adds to the owner's silence
+	// at most the lease's duration divided by maxPollShare, plus PollInterval.
 	maxPollShare = 20
-	// It may add this fraction of the grace, because an owner with a long one expects slow responses.
+	// An owner with a long grace expects slow responses. So the limit is the grace divided by maxPollGraceShare if that
+	// is more.
 	maxPollGraceShare = 4
 )
 
@@ -18,9 +24,11 @@ type Owner struct {
 	Last uint64
 	// Stopped is true if there is no owner, or it is known to have stopped for good.
 	Stopped bool
-	// Grace is 0 if the owner has stored none, and so acts for the whole Duration.
+	// Duration and Grace are those of the owner's lease. Grace is 0 if the owner has stored none, and so acts for the
+	// whole Duration.
 	Duration, Grace time.Duration
-	// Yield is true if another gateway would be a better successor. This one then claims a grace later.
+	// Yield is true if another gateway would be a better successor. This standby then waits one more grace before it
+	// claims.
 	Yield bool
 }
 
@@ -30,26 +38,27 @@ type PollResult int
 const (
 	// Complete means that the standby has read the journal to its end.
 	Complete PollResult = iota
-	// Failed means that it has not, so the owner may be unable to write.
+	// Failed means that the poll has failed. The owner may be unable to reach Iggy too, so its silence proves nothing.
 	Failed
-	// Truncated means that the server has lost the end of the journal. The rest may look vacant,
-	// while the owner still counts on its lease and is about to repair the journal.
+	// Truncated means that the server has lost the end of the journal. The remaining records may show no live owner,
+	// although the owner still counts on its lease and is about to repair the journal.
 	Truncated
 )
 
-// Finding is the result of checking on another gateway.
+// Finding is the result of checking whether another gateway still runs.
 type Finding int
 
 const (
-	// Alive means that it has responded.
+	// Alive means that the gateway has responded.
 	Alive Finding = iota
-	// Silent means that it has not, and that nothing suggests a crash.
+	// Silent means that the gateway has not responded, but that nothing suggests a crash.
 	Silent
-	// Refused means that a connection to it has failed, and that Iggy cannot tell more.
+	// Refused means that a connection to the gateway has failed, and that Iggy cannot tell whether the gateway runs.
 	Refused
-	// Disconnected means that Iggy lists none of its connections.
+	// Disconnected means that Iggy lists none of the gateway's connections.
 	Disconnected
-	// Dead means that a call has failed and nothing else shows life, or that a later process has responded.
+	// Dead means that a call has failed and there is no other sign of life, or that a later process has responded at
+	// the gateway's address.
 	Dead
 )
 
@@ -57,28 +66,33 @@ const (
 type StandbyAction int
 
 const (
-	// Follow is to poll again after PollInterval.
+	// Follow means to poll again after PollInterval.
 	Follow StandbyAction = iota
-	// Check is Follow, and to check on the owner meanwhile. Pass the result to Standby.Checked.
+	// Check means the same, and also to check meanwhile whether the owner still runs. Pass the result to
+	// Standby.Checked.
 	Check
-	// Claim is to write a claim that names Owner.Last.
+	// Claim means to write a claim that names Owner.Last.
 	Claim
 )
 
-// Standby decides when to claim the journal. The zero value is ready for Replayed.
+// Standby decides when to claim the journal. The zero value is ready to use, and its first event must be Replayed.
 type Standby struct {
 	owner Owner
-	// polled is the time of the last complete poll. No claim is based on one before leasedUntil.
+	// polled is the time of the last complete poll. leasedUntil is set after a Truncated poll, to the time at which the
+	// owner's lease has certainly run out. A claim needs a complete poll at or after that time.
 	polled, leasedUntil time.Time
 	silence
 }
 
 // silence is what a standby has learned since it read the owner's last record.
 type silence struct {
-	// length counts only while the standby can poll, because the owner cannot write otherwise.
+	// length is the owner's silence. It grows only with complete polls: during an outage of Iggy, the owner cannot
+	// write.
 	length time.Duration
-	// outage is true after a failed poll. The owner may be reconnecting then.
-	outage         bool
+	// outage is true after a failed poll. If Iggy then lists no connection of the owner, the owner may just be
+	// reconnecting.
+	outage bool
+	// checking is true while a Check is in flight, and gone after one has found that the owner seems to have crashed.
 	checking, gone bool
 	// claimable is the time of the first poll that has allowed a claim, or zero.
 	claimable time.Time
@@ -87,16 +101,17 @@ type silence struct {
 // Silence returns how long the owner has certainly been silent.
 func (s *Standby) Silence() time.Duration { return s.length }
 
-// Replayed is the event that the host has read the journal from its start.
+// Replayed records that the host has read the journal from its start. The owner's silence begins at zero.
 func (s *Standby) Replayed(now time.Time, owner Owner) StandbyAction {
 	s.owner, s.polled, s.silence = owner, now, silence{}
 	return s.decide()
 }
 
-// Polled is the event that a poll has ended. since is no earlier than the previous event of the journal.
+// Polled records that a poll has ended. The time from since to now is what the poll can add to the owner's silence, so
+// since must be no earlier than the previous call of Polled or Replayed.
 func (s *Standby) Polled(now, since time.Time, owner Owner, result PollResult) StandbyAction {
 	switch {
-	case owner.Last != s.owner.Last:
+	case owner.Last != s.owner.Last: // the owner has written a record
 		s.silence, s.leasedUntil = silence{}, time.Time{}
 	case result == Complete:
 		s.length += min(now.Sub(since), max(owner.Duration/maxPollShare, owner.Grace/maxPollGraceShare)+PollInterval)
@@ -112,8 +127,8 @@ func (s *Standby) Polled(now, since time.Time, owner Owner, result PollResult) S
 	return s.decide()
 }
 
-// Checked is the event that a Check has ended, which began at an Owner.Last. It reports whether the
-// host should poll at once, because a claim is likely.
+// Checked records the result of a Check. last is what Owner.Last was when the check began; the result is ignored if the
+// owner has written since. Checked reports whether the host should poll at once, because a claim is likely.
 func (s *Standby) Checked(last uint64, found Finding) (hurry bool) {
 	if s.checking && last == s.owner.Last {
 		s.checking, s.gone = false, found == Dead || found == Disconnected && !s.outage
@@ -121,8 +136,8 @@ func (s *Standby) Checked(last uint64, found Finding) (hurry bool) {
 	return s.gone
 }
 
-// decide rests the safety of a claim on the length of the silence alone. Whether the owner seems dead
-// only decides whether a takeover is worth its cost.
+// decide returns the next action. Whether a claim is safe depends on the length of the silence, and never on a Check. A
+// Check only tells whether an early takeover is worth its cost.
 func (s *Standby) decide() StandbyAction {
 	o := s.owner
 	vacant, graceOver := o.Stopped, o.Grace > 0 && s.length >= o.Grace
@@ -142,13 +157,14 @@ func (s *Standby) decide() StandbyAction {
 	return Follow
 }
 
-// claimOrYield decides once a claim is allowed. Waiting longer is always safe. A standby that yields
-// still claims in the end, because the better successors may have stopped too.
+// claimOrYield returns the action once a claim is allowed. If other gateways would be better successors, it gives them
+// a head start, which is safe because waiting longer always is. After that it claims anyway, because they may have
+// stopped too.
 func (s *Standby) claimOrYield() StandbyAction {
 	if s.claimable.IsZero() {
 		s.claimable = s.polled
 	}
-	headStart := max(Grace(s.owner.Duration), s.owner.Grace) // the owner's is longer if writes are slow
+	headStart := max(Grace(s.owner.Duration), s.owner.Grace) // the owner's grace is longer if writes are slow
 	if s.owner.Yield && s.polled.Sub(s.claimable) < headStart {
 		return Follow
 	}
