@@ -14,27 +14,31 @@ import (
 	"github.com/iggykafka/gateway/internal/util/tasks"
 )
 
+// accessInterval is the longest time between two checks of an accessWatch.
 const accessInterval = entrysync.MaxStale / 40
 
 var errAccessOutdated = errors.New("its ACLs or users may be outdated, and it cannot reach the controller")
 
-// fakeSecret is stored among the credentials even if there are no users. It decides no access.
+// fakeSecret is the key of a secret that is stored among the SCRAM credentials even if there are no users. It neither
+// grants nor denies access, so accessWatch ignores it.
 var fakeSecret = metastore.EntryPrefix(format.KindSCRAM) + format.SCRAMSecret
 
-// accessWatch ends the lease of a member that may have missed a change of the ACLs or users for
-// entrysync.MaxStale. Its clients then reconnect to other gateways. A denial would be fatal to them.
+// accessWatch keeps a member from using outdated ACLs or users. It ends the member's lease if the cache may have lacked
+// a change of them for entrysync.MaxStale. The member's clients then reconnect to other gateways. Denying their
+// requests instead would be fatal to them.
 //
-// A renewal proves that the cache is current. While there is no controller, so does the journal
-// in Iggy, and the member keeps serving.
+// Each renewal of the lease proves that the cache is current. While there is no controller to renew it, accessWatch
+// compares the cache with the journal as read from Iggy. If they agree, the member keeps serving.
 type accessWatch struct {
 	lease    *lease
 	cache    journal.View
 	follower Follower
 
-	current time.Time // the cache had all changes until then
+	current time.Time // the cache is known to have all changes of ACLs and users until this time
 }
 
-// run also notices the end of a granted lease while nobody asks for it.
+// run checks until the lease ends or the member is promoted. Its calls of lease.check also end a lease that has run out
+// while no request has checked it.
 func (w *accessWatch) run(ctx context.Context) {
 	tasks.Every(ctx, min(accessInterval, w.lease.duration/40), func() bool {
 		if w.lease.promoted() {
@@ -47,6 +51,8 @@ func (w *accessWatch) run(ctx context.Context) {
 	})
 }
 
+// outdated reports whether the member must give up its lease now, because the cached ACLs or users would be unconfirmed
+// for entrysync.MaxStale by the next check. It is false if there are no ACLs and no users.
 func (w *accessWatch) outdated() bool {
 	w.advance(w.lease.Granted())
 	if time.Since(w.current) < entrysync.MaxStale/4 {

@@ -13,26 +13,29 @@ import (
 	"github.com/iggykafka/gateway/internal/util/tasks"
 )
 
-// cache is the member's copy of the journal. One goroutine at a time changes it, and any may read it.
+// cache is the member's copy of the journal, which it loads and updates from the controller. It has only the keys that
+// metastore.Cached selects. One goroutine at a time changes it, and any may read it.
 type cache struct {
 	self    protocol.Header
-	changed func(keys []string) // may be nil
-	latest  *pairs.Map          // readers get clones
+	changed func(keys []string) // Deps.Changed; may be nil
+	latest  *pairs.Map          // only for the goroutine that changes the cache; readers get a clone in state
 
 	state atomic.Pointer[cacheState]
-	// published is how far changed has been called. advanced is notified after it.
+	// published is the position up to which changes are visible in state and have been passed to changed. A caller that
+	// waits for a position reads published, and advanced wakes it after each update.
 	published atomic.Pointer[cursor]
 	advanced  tasks.Signal
 }
 
+// cacheState is what readers see of the cache. It is immutable.
 type cacheState struct {
 	content *pairs.Map
 	view    *View
 }
 
-// cursor is a position at one controller.
+// cursor is a position in one controller's sequence of commits. Each controller counts its own positions.
 type cursor struct {
-	source   uuid.UUID
+	source   uuid.UUID // the incarnation of that controller
 	position protocol.Position
 }
 
@@ -43,7 +46,8 @@ func newCache(self protocol.Header, changed func([]string)) *cache {
 	return c
 }
 
-// check refuses values that this version cannot read, which a newer controller may write.
+// check returns an error if this release cannot read one of the values. A controller of a newer release may write
+// those.
 func check(changes []protocol.Change) error {
 	for _, c := range changes {
 		if c.Delete {
@@ -56,13 +60,13 @@ func check(changes []protocol.Change) error {
 	return nil
 }
 
-// replace takes a snapshot.
+// replace replaces the cache's content with a snapshot.
 func (c *cache) replace(snapshot *pairs.Map, at cursor) {
 	c.latest = snapshot
 	c.publish(at, nil)
 }
 
-// apply takes the commits that follow the published position.
+// apply updates the cache with the commits that follow the published position.
 func (c *cache) apply(commits protocol.FetchResponse) error {
 	if err := check(commits.Changes); err != nil {
 		return err
@@ -76,6 +80,8 @@ func (c *cache) apply(commits protocol.FetchResponse) error {
 	return nil
 }
 
+// publish makes c.latest visible to readers, calls changed, and then wakes those who wait for the position. keys lists
+// what has changed, and is nil after a snapshot.
 func (c *cache) publish(at cursor, keys []string) {
 	next := &cacheState{content: c.latest.Clone()}
 	if keys == nil || slices.ContainsFunc(keys, inView) {
@@ -99,7 +105,7 @@ func (c *cache) Scan(prefix string) iter.Seq2[string, []byte] {
 
 func (c *cache) Size() int64 { return c.state.Load().content.Size() }
 
-// cachedJournal is the metastore.Journal of a member.
+// cachedJournal is the metastore.Journal of a member. It reads from the cache, and sends changes to the controller.
 type cachedJournal struct {
 	*cache
 	lease *lease

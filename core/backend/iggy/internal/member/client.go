@@ -12,12 +12,12 @@ import (
 	"github.com/iggykafka/gateway/internal/util/backoff"
 )
 
-// probeInterval is how long a call lasts before the member checks that the controller responds.
+// probeInterval is the pause before each check that the controller still responds, during a long call.
 const probeInterval = 250 * time.Millisecond
 
 var errNoController = fmt.Errorf("%w: there is no controller at the moment", backend.ErrUnavailable)
 
-// client calls the controller, and waits for the cache to show the results.
+// client makes a member's calls to the controller. It also waits until the cache shows their results.
 type client struct {
 	self    protocol.Header
 	peers   *peer.Node
@@ -33,7 +33,8 @@ func (c *client) header(to *controller) protocol.Header {
 	return h
 }
 
-// send makes one call. It gives up when the controller has a successor or the lease has ended.
+// send makes one call. It gives up if the controller is replaced or the lease ends. It ends the lease if the controller
+// replies that this gateway is no member, or has seen changes that the journal has lost.
 func send[Request, Response any](ctx context.Context, c *client, to *controller, method peer.Method[Request, Response], request Request) (Response, error) {
 	if err := c.lease.check(); err != nil {
 		var none Response
@@ -50,8 +51,9 @@ func send[Request, Response any](ctx context.Context, c *client, to *controller,
 	return response, err
 }
 
-// WhileControllerResponds returns a context for a call that may take long. It ends early if the
-// controller hangs, which a second call tells apart from a controller that is busy.
+// WhileControllerResponds returns a context for a call to the controller that may take long. The context ends early if
+// the controller hangs. To tell that from a controller that is busy with the call, it keeps sending cheap Sync calls,
+// and cancels the context when one gets no response within controllerWait.
 func (m *Member) WhileControllerResponds(ctx context.Context) (context.Context, context.CancelFunc) {
 	ctx, cancel := context.WithCancel(ctx)
 	c := m.client
@@ -70,8 +72,8 @@ func (m *Member) WhileControllerResponds(ctx context.Context) (context.Context, 
 	return ctx, cancel
 }
 
-// source returns the controller if the cache follows it, and nil otherwise. Only that
-// controller's positions mean something to the cache.
+// source returns the current controller if the cache was loaded from it, and nil otherwise. The position in a response
+// can be compared with the cache's only if both come from the same controller.
 func (c *client) source() *controller {
 	if to := c.locator.current(); to != nil && to.id == c.cache.published.Load().source {
 		return to
@@ -79,7 +81,7 @@ func (c *client) source() *controller {
 	return nil
 }
 
-// connected waits briefly for a source.
+// connected returns the result of source, and waits up to controllerWait for it to be other than nil.
 func (c *client) connected(ctx context.Context) (to *controller, err error) {
 	ctx, cancel := context.WithTimeoutCause(ctx, controllerWait, errNoController)
 	defer cancel()
@@ -90,8 +92,8 @@ func (c *client) connected(ctx context.Context) (to *controller, err error) {
 	return to, err
 }
 
-// await returns when the cache has reached a position of a source. The snapshot of a successor
-// has everything that the source has stored.
+// await waits until the cache has reached a position of the controller from. It also returns once the cache has been
+// loaded from a later controller, whose snapshot has everything that the earlier one stored.
 func (c *client) await(ctx context.Context, from *controller, position protocol.Position) error {
 	ctx, cancel := context.WithTimeout(ctx, c.timeout)
 	defer cancel()
@@ -101,7 +103,8 @@ func (c *client) await(ctx context.Context, from *controller, position protocol.
 	})
 }
 
-// until waits for a condition on the cache. Its error matches backend.ErrUnavailable.
+// until waits until done returns true, and calls it after each change of the cache. It fails if ctx or the lease ends,
+// with an error that matches backend.ErrUnavailable.
 func (c *client) until(ctx context.Context, done func() bool) error {
 	for {
 		advanced := c.cache.advanced.Next()
@@ -117,7 +120,7 @@ func (c *client) until(ctx context.Context, done func() bool) error {
 	}
 }
 
-// pause waits before another attempt. It returns an error if there should be none.
+// pause waits before a call is tried again. It returns an error if ctx or the lease has ended.
 func (c *client) pause(ctx context.Context) error {
 	select {
 	case <-time.After(retryInterval):
@@ -132,7 +135,8 @@ func retriable(err error) bool {
 	return (errors.Is(err, backend.ErrUnavailable) || errors.Is(err, backend.ErrOutcomeUnknown)) && !errors.Is(err, backend.ErrNotLeader)
 }
 
-// unknown converts the error of a change that may be in the journal without being in the cache.
+// unknown turns an error into backend.ErrOutcomeUnknown. It is for a change that may be in the journal, although the
+// cache does not show it.
 func unknown(err error) error {
 	if err == nil {
 		return nil

@@ -17,6 +17,8 @@ import (
 	"github.com/iggykafka/gateway/internal/storage/format"
 )
 
+// This file has two of the loops that run after Join: follow updates the cache, and keepLease renews the lease.
+
 var errNotFollowing = fmt.Errorf("%w: the gateway cannot read the journal from Iggy", backend.ErrUnavailable)
 
 // follow keeps the cache up to date. After Join, nothing else changes the cache.
@@ -24,7 +26,7 @@ func (m *Member) follow(ctx context.Context) {
 	for ctx.Err() == nil {
 		err := m.advance(ctx)
 		if err != nil && !retriable(err) {
-			m.lease.end(err) // the cache cannot take a value
+			m.lease.end(err) // for example, this release cannot read a value
 		}
 		if err != nil && m.client.pause(ctx) != nil {
 			return
@@ -32,6 +34,8 @@ func (m *Member) follow(ctx context.Context) {
 	}
 }
 
+// advance updates the cache once. It waits for the controller's next commits, or loads a snapshot if the controller is
+// new or no longer has the commits that the cache lacks.
 func (m *Member) advance(ctx context.Context) error {
 	to, at := m.client.locator.current(), m.cache.published.Load()
 	switch {
@@ -51,8 +55,11 @@ func (m *Member) advance(ctx context.Context) error {
 	return m.cache.apply(response)
 }
 
+// loadSnapshot replaces the cache with a controller's content, which it loads page by page.
 func (m *Member) loadSnapshot(ctx context.Context, from *controller) (err error) {
 	request := protocol.SnapshotRequest{Header: m.client.header(from)}
+	// A new controller is told how much this member has seen. It refuses the member if its journal has lost any of
+	// that.
 	if m.lease.begun() && from.id != m.cache.published.Load().source {
 		if request.Seen, err = protocol.ReadProgress(m.cache); err != nil {
 			return err
@@ -76,8 +83,8 @@ func (m *Member) loadSnapshot(ctx context.Context, from *controller) (err error)
 	}
 }
 
-// keepLease renews the lease until it ends or the member is promoted. However long the lease
-// is, renewals are frequent enough for accessWatch.
+// keepLease renews the lease until it ends or the member is promoted. Each renewal also proves to accessWatch that the
+// cache is current, so even a long lease is renewed twice within entrysync.MaxStale.
 func (m *Member) keepLease(ctx context.Context) {
 	interval := min(m.lease.grace/leases.RenewalsPerGrace, entrysync.MaxStale/2)
 	var (
@@ -114,9 +121,15 @@ func (m *Member) keepLease(ctx context.Context) {
 	}
 }
 
-// renew extends the lease once the cache is as recent as the grant. A member that is cut off
-// from Iggy says so, and then stops asking, so that its partitions move. It also reports how long
-// it has waited for a grant, because the controller cannot see that its responses are lost.
+// renew asks the controller for a grant, and extends the lease once the cache has every change that preceded the grant.
+// confirm makes the controller prove with a write that it still holds the journal.
+//
+// The request reports a lag, which the controller counts as silence of the member. The lag is the longer of two times:
+//
+//   - How long the member has been unable to read from Iggy. Beyond a lease time, the member stops asking altogether,
+//     so that its partitions move to other gateways.
+//   - waited, which is how long the member has been asking this controller without getting a grant. The controller
+//     cannot see for itself that its responses are lost.
 func (m *Member) renew(ctx context.Context, confirm bool, waited time.Duration) error {
 	to, err := m.client.connected(ctx)
 	if err != nil {
@@ -144,15 +157,16 @@ func (m *Member) renew(ctx context.Context, confirm bool, waited time.Duration) 
 	return m.lease.extend(requested)
 }
 
-// failures logs why the member gets no lease, once that has lasted for an interval. Shorter
-// failures are normal while a controller starts. Join uses it first, and then keepLease.
+// failures logs why the member gets no lease, once the attempts have been failing for an interval, and again every ten
+// intervals. Shorter failures are normal while a controller starts. It has no lock: Join uses it first, and then
+// keepLease.
 type failures struct {
 	log      *zap.Logger
 	interval time.Duration
-	due      time.Time // of the next line; zero after a success
+	due      time.Time // when a failure is next logged; zero after a success
 }
 
-// report takes the result of an attempt.
+// report records the result of an attempt to get a lease.
 func (f *failures) report(err error) {
 	switch now := time.Now(); {
 	case err == nil:

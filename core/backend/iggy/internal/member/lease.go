@@ -25,24 +25,30 @@ var (
 	errClosed      = errors.New("the gateway is stopping")
 )
 
-// lease is a member's right to serve its partitions. The controller grants it, until the member
-// holds the journal itself.
+// lease is a member's right to serve its partitions. It is in one of these states:
+//
+//   - Not begun: the member has not joined yet.
+//   - Granted: the controller renews it. The member acts within a grace after each confirmation.
+//   - Lapsed: the last grant has run out. The member does not act, but may wait for a new controller; see renewable.
+//   - Promoted: the member holds the journal, whose lease replaces the grants.
+//   - Ended: this is final.
 type lease struct {
 	*leases.Lease
 	duration, grace time.Duration
 	log             *zap.Logger
-	// live ends with the lease. Its cause matches backend.ErrUnavailable.
+	// live is canceled when the lease ends. Its cause matches backend.ErrUnavailable.
 	live   context.Context
 	cancel context.CancelCauseFunc
 	ending sync.Once
 
-	// listed is when the journal was last known to have the member, and delisted is true once it has lost it.
+	// listed is when the journal, as read from Iggy, was last known to list the member. delisted becomes true once the
+	// journal no longer lists a member that it has listed, or shows it as revoked.
 	listed   atomic.Pointer[time.Time]
 	delisted atomic.Bool
 
-	// own replaces the granted leases, or is nil.
+	// own is the journal after a promotion, and nil before.
 	own atomic.Pointer[metastore.Journal]
-	// granting ends when own is set, or with the lease.
+	// granting is canceled when no more grants will come: at the promotion, or when the lease ends.
 	granting     context.Context
 	stopGranting context.CancelFunc
 }
@@ -56,12 +62,14 @@ func newLease(duration, grace time.Duration, log *zap.Logger) *lease {
 
 func (l *lease) begun() bool { return !l.Granted().IsZero() }
 
-// current returns nil if no other gateway can have been given the member's partitions yet.
+// current returns nil if no other gateway can have been given the member's partitions yet. It may wait for a
+// confirmation.
 func (l *lease) current(ctx context.Context) (err error) {
 	if l.check() == nil && !l.promoted() {
 		err = l.Await(ctx, l.granting.Done())
 	}
-	own := l.own.Load() // before the check, because a promotion can end the lease
+	// A promotion can end the lease. If own were loaded after the check below, that end could be missed.
+	own := l.own.Load()
 	if own == nil && l.lapsed() {
 		err = leases.ErrUnconfirmed
 	}
@@ -74,25 +82,27 @@ func (l *lease) current(ctx context.Context) (err error) {
 // lapsed reports whether the last grant has run out. The member does not act then.
 func (l *lease) lapsed() bool { return l.begun() && !l.Lasts() }
 
-// observe records whether the journal had the member at some moment after a time.
+// observe records whether the journal listed the member, at the given time or later. If so, that is a confirmation.
 func (l *lease) observe(at time.Time, listed bool) {
 	if listed {
 		l.listed.Store(&at)
 		l.Confirm(at)
-	} else if l.listed.Load() != nil { // otherwise the journal may be from before it joined
+	} else if l.listed.Load() != nil { // otherwise, what was read may be from before the member joined
 		l.delisted.Store(true)
 	}
 }
 
-// renewable reports whether a lapsed lease is worth keeping. A controller soon revokes a member
-// that it does not renew. If the journal has had the member well after the last grant, and has not
-// lost it, a slow takeover is the likely reason.
+// renewable reports whether a lapsed lease should be kept, in the hope that a new controller will renew it.
+//
+// A running controller soon revokes a member whose lease it does not renew. So if the journal still listed the member
+// more than two graces after the last grant, there was probably no controller, and a slow takeover is under way. The
+// member then waits for up to one more duration.
 func (l *lease) renewable() bool {
 	at := l.listed.Load()
 	return at != nil && !l.delisted.Load() && at.Sub(l.Granted()) > 2*l.grace && l.GrantedWithin(2*l.duration)
 }
 
-// check ends a granted lease that has run out for good, and returns why the lease has ended.
+// check returns why the lease has ended, or nil. It first ends a lapsed lease that is not renewable.
 func (l *lease) check() error {
 	if !l.promoted() && l.lapsed() && !l.renewable() {
 		l.end(errExpired)
@@ -103,7 +113,8 @@ func (l *lease) check() error {
 	return nil
 }
 
-// begin starts the first lease, unless so much of it has passed that a renewal might be too late.
+// begin records the first grant. It refuses one that was requested over half a duration ago, because the first renewal
+// might then come too late.
 func (l *lease) begin(requested time.Time) error {
 	if !l.promoted() && time.Since(requested) > l.duration/2 {
 		return errNoLease
@@ -111,7 +122,7 @@ func (l *lease) begin(requested time.Time) error {
 	return l.extend(requested)
 }
 
-// extend takes a granted lease, unless the previous one has ended.
+// extend records a grant, unless the lease has ended.
 func (l *lease) extend(requested time.Time) error {
 	err := l.check()
 	if err == nil {
@@ -120,7 +131,8 @@ func (l *lease) extend(requested time.Time) error {
 	return err
 }
 
-// promote switches to the journal's lease, unless the granted one has ended.
+// promote replaces the grants with the lease of the journal own. A lease that has run out for good ends first, and
+// stays ended.
 func (l *lease) promote(own metastore.Journal) {
 	_ = l.check()
 	l.own.Store(&own)

@@ -12,11 +12,16 @@ import (
 	"github.com/iggykafka/gateway/internal/scaleout/peer"
 )
 
+// This file is how gateways learn whether they, and the controller, still count as running. The journal's follower
+// calls Observe, Yields and Gone while the member stands by for the journal. The controller calls probe.
+
 var _ journal.Deployment = (*Member)(nil)
 
-// Observe implements journal.Deployment. The journal confirms the lease while no controller responds.
-// It also shows a revocation, which is final. A member that waited for its lease to run out would go
-// on naming itself as the leader of partitions that have moved.
+// Observe implements journal.Deployment. content is the journal as read from Iggy at the given time or later.
+//
+// If the journal still lists the member, that confirms the lease even while no controller responds. If it shows the
+// member as revoked, the lease ends at once, because a revocation is final. A member that waited for its lease to run
+// out would go on naming itself as the leader of partitions that have moved.
 func (m *Member) Observe(content journal.View, at time.Time) {
 	if !m.lease.begun() {
 		return
@@ -29,9 +34,12 @@ func (m *Member) Observe(content journal.View, at time.Time) {
 
 // Yields reports whether another member should succeed the controller, and so may claim the journal first.
 //
-// A controller that the others cannot call renews no lease, and so removes them all. A gateway that
-// takes partitions has proven that it can be called. One that takes none therefore yields to those.
-// It goes by the node ID, so that a gateway that has just crashed and restarted does not yield.
+// A controller that the other members cannot call renews no leases, and so ends up removing them all. An eligible
+// member, which may lead partitions, has proven that it can be called. So a gateway that is not eligible yields if any
+// member besides the controller is.
+//
+// This gateway is looked up by its node ID, and not by its incarnation, so that an eligible gateway that has just
+// crashed and restarted does not yield.
 func (m *Member) Yields(content journal.View) bool {
 	eligible := slices.DeleteFunc(protocol.ReadMembers(content), func(other protocol.Member) bool { return !other.Eligible() })
 	takesPartitions := slices.ContainsFunc(eligible, func(other protocol.Member) bool { return other.Node == m.cfg.NodeID })
@@ -45,7 +53,8 @@ func (m *Member) listedIn(content journal.View) bool {
 	return stored.Incarnation == m.cfg.Incarnation && !stored.Revoked
 }
 
-// Gone implements journal.Deployment. A controller that does not respond may only be slow.
+// Gone implements journal.Deployment. It reports whether a call to the journal's holder fails before ctx ends. A
+// timeout does not count, because the holder may only be slow.
 func (m *Member) Gone(ctx context.Context, holder uuid.UUID, address string) bool {
 	_, err := protocol.Probe.Call(ctx, m.client.peers, address, holder)
 	return err != nil && ctx.Err() == nil

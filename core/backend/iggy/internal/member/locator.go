@@ -11,7 +11,7 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/journal"
 )
 
-// Follower is what a member needs of a *journal.Follower.
+// Follower is what a member needs of a *journal.Follower, which reads the journal directly from Iggy.
 type Follower interface {
 	Holder() (id uuid.UUID, peerAddress string, replaced <-chan struct{})
 	Owner(within time.Duration) (journal.Lease, bool)
@@ -19,26 +19,27 @@ type Follower interface {
 	Scan(prefix string) (iter.Seq2[string, []byte], time.Time)
 }
 
-// controller is a holder of the journal that has a peer address.
+// controller is a gateway that holds the journal and accepts calls from members.
 type controller struct {
-	id      uuid.UUID // see protocol.Header
+	id      uuid.UUID // its incarnation; see protocol.Header
 	address string
-	// live ends when it has a successor, and ends the calls to it.
+	// live is canceled, by replace, when another gateway holds the journal. That cancels the calls to this controller.
 	live    context.Context
 	replace context.CancelFunc
 }
 
-// locator knows which gateway is the controller.
+// locator finds the controller. It learns from the follower which gateway holds the journal, and at which address.
 type locator struct {
 	follower Follower
-	maxLag   time.Duration
+	maxLag   time.Duration // how recent a read of the journal must be for following
 
 	mu       sync.Mutex
 	latest   *controller
-	promoted bool
+	promoted bool // this gateway is the controller, so the follower is ignored
 }
 
-// current returns the controller, or nil if the journal's holder is none.
+// current returns the controller. It returns nil if no holder of the journal is known, or the holder has no peer
+// address because it runs without scale-out.
 func (l *locator) current() *controller {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -68,6 +69,7 @@ func (l *locator) run(ctx context.Context) {
 // promote makes the gateway its own controller for good.
 func (l *locator) promote(incarnation uuid.UUID, address string) { l.set(incarnation, address, true) }
 
+// set records the journal's holder. If that has changed, it cancels the calls to the previous controller.
 func (l *locator) set(id uuid.UUID, address string, promoted bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -1,8 +1,19 @@
-// Package member is one of several active gateways, as the controller sees it. A member holds a
-// lease, caches the journal, and learns from that cache which partitions it leads. Package
-// control describes the protocol.
+// Package member is the part that each of several active gateways runs in order to work with the controller, which is
+// the gateway that holds the journal. A member keeps a lease from the controller, keeps a cache of the journal, and
+// learns from that cache which partitions it leads. It sends its own changes of the journal to the controller. Package
+// control describes the protocol, and package lease the leases.
 //
-// A member is one incarnation. Once its lease has ended, it is lost for good.
+// # Terms
+//
+//   - An "incarnation" is one Member, with a random ID. Once its lease has ended, it never serves again. The gateway
+//     then has to join as a new incarnation.
+//   - A member is "promoted" when its own gateway acquires the journal, and so becomes the controller.
+//   - The "follower" reads the journal directly from Iggy, as a standby does. The member uses it to find the
+//     controller, and to check on its lease while there is none. Requests read only the cache.
+//   - A "position" counts one controller's commits. A member waits until its cache has reached the position in a
+//     response, so it reads its own writes.
+//   - An "ordered call" is a call that changes the journal, and that has a sequence number. The controller refuses it
+//     if it has already accepted a later one.
 package member
 
 import (
@@ -27,7 +38,7 @@ import (
 )
 
 const (
-	// leaseFactor times Config.LeaseTime is a member's lease, which thus outlasts a failover.
+	// A member's lease lasts leaseFactor times Config.LeaseTime, so that it outlasts a failover of the controller.
 	leaseFactor = 2
 	// retryInterval is the time between two attempts to reach the controller.
 	retryInterval = 50 * time.Millisecond
@@ -38,7 +49,7 @@ const (
 // Config describes the gateway.
 type Config struct {
 	NodeID int32
-	// LeaseTime is that of the journal.
+	// LeaseTime is iggy.lease_time, the duration of the journal's lease.
 	LeaseTime time.Duration
 	// Incarnation is a new random ID, which is also the gateway's journal.Options.ID.
 	Incarnation uuid.UUID
@@ -47,17 +58,17 @@ type Config struct {
 // Deps is what a Member uses.
 type Deps struct {
 	Peers *peer.Node
-	// Follower belongs to the gateway's own attempt to open the journal.
+	// Follower reads the journal from Iggy. It is part of the gateway's own attempt to acquire the journal.
 	Follower Follower
 	Log      *zap.Logger
 	// Connections returns the gateway's connections to Iggy, as the server lists them. It may be nil.
 	Connections func() []string
-	// Changed is called, without overlap, after the cache has applied changes and View shows
-	// them; keys is nil after a snapshot. Commit and Sync return after it. It must not block.
+	// Changed is called with the changed keys after the cache and View show the changes. keys is nil after a snapshot.
+	// Calls do not overlap, and Commit and Sync return only after the call for their changes. It must not block.
 	Changed func(keys []string)
 }
 
-// Member is safe for concurrent use.
+// Member is one incarnation of a gateway among several active ones. It is safe for concurrent use.
 type Member struct {
 	cfg       Config
 	log       *zap.Logger
@@ -87,17 +98,21 @@ func New(cfg Config, deps Deps) *Member {
 	return m
 }
 
-// Journal returns the cache. Its Current checks the member's lease, and may wait for it. Lost is
-// closed when that has ended. Commits go to the controller, and may change the keys of only those
-// partitions that the member leads. Amend is atomic only among the changes of this member.
+// Journal returns the member's access to the journal:
+//
+//   - Reads are served from the cache.
+//   - Current checks the member's lease, and may wait for a confirmation. Lost is closed when the lease has ended.
+//   - Commits go to the controller. Of the partitions' keys, they may change only those of partitions that the member
+//     leads.
+//   - Amend is atomic only with respect to this member's other changes.
 func (m *Member) Journal() metastore.Journal { return cachedJournal{m.cache, m.lease, m.writer} }
 
 // View returns the members and assignments. It is the same pointer until one of them changes.
 func (m *Member) View() *View { return m.cache.state.Load().view }
 
-// Join waits for a controller, which may be this gateway, for a lease and for the cache. It then
-// keeps both up to date in the background. Call it once. It gives up on protocol.ErrDuplicate,
-// on peer.ErrSecret, and on values that this version cannot read.
+// Join waits until there is a controller, which may be this gateway. It then gets a lease and loads the cache, and
+// keeps both up to date in the background. Call it once. It retries until ctx ends, except after errors that a retry
+// cannot cure, such as protocol.ErrDuplicate, peer.ErrSecret, or a value that this release cannot read.
 func (m *Member) Join(ctx context.Context, former leases.Predecessors) error {
 	m.tasks.Go(m.client.locator.run)
 	for waiting := false; ; {
@@ -115,7 +130,8 @@ func (m *Member) Join(ctx context.Context, former leases.Predecessors) error {
 		if errors.Is(err, peer.ErrSecret) || !retriable(err) {
 			return fmt.Errorf("join the other gateways: %w", err)
 		}
-		if errors.Is(err, errNoController) || errors.Is(err, protocol.ErrNodeBusy) { // a standby waits without limit
+		// Waiting for a controller, or for an earlier gateway's lease to expire, is as normal as a standby's wait.
+		if errors.Is(err, errNoController) || errors.Is(err, protocol.ErrNodeBusy) {
 			m.exclusion.reset()
 		} else {
 			m.failures.report(err)
@@ -150,10 +166,11 @@ func (m *Member) tryJoin(ctx context.Context, to *controller, former leases.Pred
 	return m.lease.begin(requested)
 }
 
-// Promote makes the journal's lease the member's only one, and sends all calls to the gateway's
-// own controller. Call it before control.Start, and before, during or after Join.
+// Promote must be called when the gateway has acquired the journal, before control.Start. It may be called before,
+// during or after Join. From then on, the journal's lease is the member's only lease, and all calls go to the gateway's
+// own controller.
 func (m *Member) Promote(own metastore.Journal) {
-	if m.lease.begun() && !m.listedIn(own) { // its partitions may have moved
+	if m.lease.begun() && !m.listedIn(own) { // it has been revoked or removed, so its partitions may have moved
 		m.lease.end(protocol.ErrNotMember)
 	}
 	m.lease.promote(own)
@@ -176,8 +193,9 @@ func (m *Member) Announce(ctx context.Context, endpoints []backend.Endpoint) err
 	})
 }
 
-// Released reports that partitions have stopped. It ignores those that View does not show as
-// releasing. Afterwards, no earlier commit of this member can reach the journal any more.
+// Released tells the controller that the member has stopped serving partitions that it was asked to release. It ignores
+// those that View does not show as releasing. Once it has returned, no earlier commit of this member can still reach
+// the journal.
 func (m *Member) Released(ctx context.Context, partitions []backend.Partition) error {
 	view := m.View()
 	for batch := range slices.Chunk(partitions, metastore.MaxChanges) {
@@ -194,8 +212,8 @@ func (m *Member) Released(ctx context.Context, partitions []backend.Partition) e
 	return nil
 }
 
-// RaiseEpoch gives one of the member's partitions a higher leader epoch, in the same term. The
-// epoch also exceeds above.
+// RaiseEpoch gives one of the member's partitions a leader epoch that exceeds both its present one and above. The
+// partition keeps its leader and its term.
 func (m *Member) RaiseEpoch(ctx context.Context, p backend.Partition, above int32) error {
 	a, ok := m.View().own(p)
 	if !ok {
@@ -236,8 +254,8 @@ func (m *Member) Leave(ctx context.Context) error {
 	return m.client.until(ctx, func() bool { return m.View().handedOver() })
 }
 
-// Close ends the lease. It tries briefly to tell the controller, so that nobody waits for the
-// lease to run out. After a lost lease it tries only once, because the next incarnation is waiting.
+// Close ends the lease. It tries briefly to tell the controller, so that nobody waits for the lease to run out. If the
+// lease was lost before, it tries only once, because the gateway is waiting to start its next incarnation.
 func (m *Member) Close(ctx context.Context) {
 	lost := m.lease.live.Err() != nil
 	m.lease.end(errClosed)
@@ -253,7 +271,8 @@ func (m *Member) Close(ctx context.Context) {
 			return
 		}
 		if _, err := protocol.Quit.Call(ctx, m.client.peers, to.address, m.client.header(to)); err == nil || lost || m.lease.promoted() {
-			return // a successor removes a controller at once
+			// A promoted member need not retry either, because the next controller removes its predecessor at once.
+			return
 		}
 	}
 }

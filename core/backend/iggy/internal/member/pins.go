@@ -11,7 +11,8 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/metastore"
 )
 
-// Pin implements backend.Reassigner.
+// Pin implements backend.Reassigner. It stores the leaders that an operator has chosen, by node ID, and waits until the
+// partitions have moved there.
 func (m *Member) Pin(ctx context.Context, leaders map[backend.Partition]int32) error {
 	partitions := slices.Collect(maps.Keys(leaders))
 	elsewhere := func(p backend.Partition) bool { return m.View().Leader(p).ID != leaders[p] }
@@ -27,13 +28,15 @@ func (m *Member) Pin(ctx context.Context, leaders map[backend.Partition]int32) e
 		case err == nil:
 		case !errors.Is(err, errors.ErrUnsupported):
 			return unknown(err)
+		// A controller of an earlier release cannot pin. That is an error only if a partition would have to move.
 		case slices.ContainsFunc(partitions, elsewhere):
 			return err
 		default:
 			return nil
 		}
 	}
-	// The wait ends early if the topic is deleted, the gateway leaves, or another one is chosen.
+	// A partition is no longer waited for if its topic is deleted, the chosen gateway leaves, or another gateway is
+	// chosen.
 	moving := func(p backend.Partition) bool {
 		to, live := m.View().members[protocol.ReadPin(m.cache, p)]
 		return live && to.Eligible() && to.Node == leaders[p] && elsewhere(p)
@@ -41,7 +44,7 @@ func (m *Member) Pin(ctx context.Context, leaders map[backend.Partition]int32) e
 	return unknown(m.client.until(ctx, func() bool { return !slices.ContainsFunc(partitions, moving) }))
 }
 
-// Unpin implements backend.Unassigner.
+// Unpin implements backend.Unassigner. It returns those of the partitions that had a chosen leader.
 func (m *Member) Unpin(ctx context.Context, partitions []backend.Partition) (removed []backend.Partition, _ error) {
 	if err := m.Sync(ctx); err != nil {
 		return nil, err

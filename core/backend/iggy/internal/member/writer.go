@@ -14,18 +14,22 @@ import (
 	"github.com/iggykafka/gateway/internal/scaleout/peer"
 )
 
-// batchBytes bounds the commits that share a call.
+// batchBytes bounds the total size of the commits that are sent in one call.
 const batchBytes = 1 << 20
 
-// writer makes the member's ordered calls, one at a time. Commits that wait meanwhile share the next.
+// writer sends a member's changes to the controller. The controller refuses an ordered call that a later one has
+// overtaken, so the writer makes these calls one at a time. Commits that arrive during a call are sent together in the
+// next.
 type writer struct {
 	client   *client
-	sequence atomic.Uint64
-	// queue has no buffer, so an operation whose caller gives up there has never begun.
+	sequence atomic.Uint64 // the sequence number of the last ordered call
+	// queue has no buffer. So if a caller gives up while it waits to send on queue, its operation has certainly not
+	// begun.
 	queue chan *operation
 }
 
-// operation is either a commit or a function that needs the writer for itself.
+// operation is one task of the writer. Either commit is set, and may share a call with other commits, or alone is set,
+// and runs while the writer does nothing else.
 type operation struct {
 	commit []protocol.Change
 	alone  func(context.Context) error
@@ -52,6 +56,8 @@ func (w *writer) Commit(ctx context.Context, changes []journal.Change) error {
 // Amend implements metastore.Journal.
 func (w *writer) Amend(ctx context.Context, decide func() []journal.Change) error {
 	return w.submit(ctx, &operation{alone: func(running context.Context) error {
+		// An earlier call that got no response may still change the journal. A call without commits settles that:
+		// afterwards, the earlier change is in the cache or will never be made. Only then can decide rely on the cache.
 		if _, err := w.commit(running); err != nil {
 			return scaleout.ReadOnly(err)
 		}
@@ -76,14 +82,15 @@ func copyChanges(changes []journal.Change) []protocol.Change {
 	return copied
 }
 
-// insist makes an idempotent ordered call, and repeats it until the cache shows its result. It
-// returns errors.ErrUnsupported if the controller's release does not have the method.
+// insist makes an idempotent ordered call, and retries it until the cache shows its result, or ctx or the lease ends.
+// It returns errors.ErrUnsupported if the controller's release does not have the method.
 func insist[Request any](ctx context.Context, w *writer, method peer.Method[Request, protocol.Position], request func(protocol.Header) Request) error {
 	attempt := func(running context.Context) error {
 		return w.call(running, func(to *controller) (protocol.Position, error) {
 			position, err := send(running, w.client, to, method, request(w.next(to)))
 			if errors.Is(err, peer.ErrNotServed) {
-				// A controller that is stopping, or a new process at its address, does not serve Sync either.
+				// ErrNotServed can also come from a controller that is stopping, or from a new process at its address.
+				// But those do not serve Sync either. If Sync works, the controller's release lacks the method.
 				if _, absent := send(running, w.client, to, protocol.Sync, w.client.header(to)); absent == nil {
 					err = fmt.Errorf("%w: the controller runs an earlier release", errors.ErrUnsupported)
 				}
@@ -102,6 +109,7 @@ func insist[Request any](ctx context.Context, w *writer, method peer.Method[Requ
 	}
 }
 
+// submit hands an operation to the writer's goroutine, and waits for its result.
 func (w *writer) submit(ctx context.Context, op *operation) error {
 	if _, err := w.client.connected(ctx); err != nil {
 		return err
@@ -135,8 +143,8 @@ func (w *writer) run(ctx context.Context) {
 	}
 }
 
-// perform completes an operation, and the waiting commits that can share its call. It returns
-// one that it has taken from the queue and that cannot, or nil.
+// perform completes the operation first. If that is a commit, it also takes waiting commits from the queue, and sends
+// them in the same call. If it has taken an operation that cannot share the call, it returns that as next.
 func (w *writer) perform(ctx context.Context, first *operation) (next *operation) {
 	if first.alone != nil {
 		first.result <- first.alone(ctx)
@@ -163,6 +171,7 @@ func (w *writer) perform(ctx context.Context, first *operation) (next *operation
 	return next
 }
 
+// waiting takes an operation from the queue, or returns nil if none is waiting.
 func (w *writer) waiting() *operation {
 	select {
 	case op := <-w.queue:
@@ -182,7 +191,7 @@ func (w *writer) commit(ctx context.Context, commits ...[]protocol.Change) (refu
 	return refused, err
 }
 
-// call makes a call to the cache's source, and waits until the cache shows its result.
+// call makes a call to the controller from which the cache was loaded, and waits until the cache shows its result.
 func (w *writer) call(ctx context.Context, send func(*controller) (protocol.Position, error)) error {
 	to := w.client.source()
 	if to == nil {
