@@ -1,29 +1,31 @@
-// Package fence keeps the late writes of a former writer from Kafka clients.
+// Package fence hides from Kafka clients the messages that a replaced writer adds to a log.
 //
-// Iggy cannot reject a write because its sender is out of date. A gateway that was paused, or
-// a request that was in transit, can therefore add messages to a log at any later time. So
-// every message carries the epoch of its writer, and the journal holds a [List] of fences for
-// each partition. A message is void if it lies at or after a fence of a later epoch. It also
-// names its journal, because deployments that share a stream count their epochs separately.
+// Iggy accepts a write from any gateway, even from one that has been replaced. A gateway that was paused, or a request
+// that was in transit, can therefore add messages to a log at any later time. Such a message is a "late write".
 //
-// A fence is safe if it is at or after every message that a client has seen or had
-// acknowledged. [Guard] ensures that for a former owner: it passes on only those responses
-// that arrived within the lease, and thus before the next owner chose its fences.
+// To recognize late writes, every message carries the "epoch" of its writer, and a new writer has a higher epoch. The
+// new writer stores a "fence" in the journal: its epoch, and the position at which the log ends. A message is "void",
+// and readers skip it, if it lies at or after a fence of a later epoch. For example, after a fence of epoch 7 at
+// position 100, a message of epoch 6 counts at position 99, and is void at position 120. A message also names its
+// journal, because deployments that share a stream count their epochs separately.
+//
+// A fence must not hide a message that a client has already read, or for which it has got an acknowledgement. [Guard]
+// ensures that on the former writer's side. It passes on only those of Iggy's responses that arrived within the lease,
+// and thus before the next writer chose its fences.
 //
 // # Fences
 //
-// Package message has the header kafka.w, which carries the epoch. A new gateway stores a fence before it
-// serves a partition: its own epoch and the log end offset. It fences idle partitions in the background, right
-// after the takeover. Consumers skip a void message, and it does not count for duplicate detection,
-// transactions or compaction.
+// The epoch is in the header kafka.w; see package message. A new gateway stores a partition's fence before it serves
+// the partition. It fences idle partitions in the background, right after the takeover. A void message also does not
+// count for duplicate detection, transactions or compaction. A former writer's message that arrives before the fence is
+// an ordinary record whose response was lost.
 //
-// A write that arrives before the fence is an ordinary record whose response was lost. A send that Iggy does
-// not answer gets a new epoch and a fence in the same way, before it is repeated. On a cluster, and with Iggy
-// 0.10, this applies even without standbys.
+// A gateway also fences its own sends. If Iggy does not respond to a send, the gateway takes a new epoch and stores a
+// fence before it repeats the send. On a cluster, and with Iggy 0.10, it does so even without standbys.
 //
-// A topic that the gateway creates has a fence at offset 0, so late writes to a deleted topic of the same name
-// are void too. A partition's first two records each get a fence before they are acknowledged. A server that
-// wrongly shows the log as empty therefore cannot move a fence below them: the gateway refuses the partition
-// until the records are back. Before 0.10, a topic that a native client recreates is fenced only at its first
-// use.
+// A topic that the gateway creates has a fence at offset 0, so late writes to a deleted topic of the same name are void
+// too. Before Iggy 0.10, a topic that a native client recreates is fenced only at its first use.
+//
+// A partition's first two records each get a fence before they are acknowledged. A server that wrongly shows the log as
+// empty therefore cannot move a fence below them: the gateway refuses the partition until the records are back.
 package fence

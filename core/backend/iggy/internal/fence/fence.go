@@ -12,28 +12,31 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/message"
 )
 
-// Epoch orders writers. Its high 32 bits are the term of the journal's owner, and its low
-// 32 bits count the owner's unanswered sends.
+// Epoch orders the writers of a partition. Its high 32 bits are the number of the writer's Term. Its low 32 bits count
+// the new epochs that were taken within that term, after sends without a response.
 type Epoch uint64
 
-// Term issues the epochs of one owner of the journal. It is safe for concurrent use.
+// Term issues the epochs of one writer: of a gateway while it holds the journal or, with several active gateways, while
+// it leads a partition. It is safe for concurrent use.
 type Term struct {
-	journal uint64
+	journal uint64 // identifies the journal in messages; a hash of the cluster ID
 	first   Epoch
-	issued  atomic.Uint32
+	issued  atomic.Uint32 // how often Next has been called
 	fences  bool
 	stamps  bool
 }
 
-// NewTerm returns a term of the journal that has the cluster id. Its number must be above all
-// earlier ones. An owner without a timed lease must not stamp its messages, because its successor
-// may take over while it still acknowledges them. It still fences its predecessors.
+// NewTerm returns a term of the journal that has the given cluster ID. number must be above those of all earlier terms.
+//
+// stamps says whether the writer puts its epoch in its messages. It must be false for a writer without a timed lease.
+// Such a writer may still acknowledge messages after a successor has taken over, and the successor's fence would hide
+// them. It still stores fences against its own predecessors.
 func NewTerm(clusterID string, number uint32, stamps bool) *Term {
 	sum := sha256.Sum256([]byte(clusterID))
 	return &Term{journal: binary.LittleEndian.Uint64(sum[:]), first: Epoch(number) << 32, fences: true, stamps: stamps}
 }
 
-// NoTerm returns the term of an owner whose journal has never had fences, and who adds none.
+// NoTerm returns the term for a journal that has never had fences, and whose owner adds none.
 func NoTerm() *Term { return &Term{} }
 
 // Fences reports whether the owner fences partitions. It is false only for NoTerm.
@@ -70,15 +73,15 @@ func (l List) count(at message.Position) int {
 	return sort.Search(len(l), func(i int) bool { return l[i].Position > at })
 }
 
-// Add returns the list with a fence of a later epoch. It drops the fences that this one
-// covers, and those that apply only to positions below the log's start.
+// Add returns the list with f added, whose epoch must be later than all in the list. It drops the fences that are no
+// longer needed: those at or after f's position, and those that apply only to positions below logStart.
 func (l List) Add(f Fence, logStart message.Position) List {
 	l = append(slices.Clip(l[:l.count(f.Position-1)]), f)
 	return l[max(l.count(logStart)-1, 0):]
 }
 
-// Truncate returns the list for a log that now ends at a position. Its latest fence is not
-// beyond that position, so late writes stay void.
+// Truncate returns the list for a log that has lost its tail, and now ends at end. If the latest fence is beyond end,
+// it moves back to end. Otherwise late writes could land before the fence, and count.
 func (l List) Truncate(end message.Position) List {
 	if latest := l.Latest(); latest.Position > end {
 		return l.Add(Fence{latest.Epoch, end}, 0)
@@ -86,7 +89,7 @@ func (l List) Truncate(end message.Position) List {
 	return l
 }
 
-// Filter applies a partition's fences to the messages of their journal.
+// Filter recognizes the late writes in one partition. It applies the fences only to messages that name their journal.
 type Filter struct {
 	List
 	journal uint64
@@ -100,7 +103,7 @@ func (t *Term) Filter(l List) Filter {
 	return Filter{l, t.journal}
 }
 
-// LatestWriter returns what new messages carry: the epoch of the latest fence.
+// LatestWriter returns the journal and the epoch that new messages must carry. The epoch is that of the latest fence.
 func (f Filter) LatestWriter() message.Writer { return f.writer(f.Latest()) }
 
 func (f Filter) writer(of Fence) message.Writer {
@@ -131,8 +134,8 @@ func (f Filter) Drop(messages []message.Message) []message.Message {
 	return messages[:kept]
 }
 
-// A stored list is a version byte, then two uvarints for each fence: its epoch and its position,
-// each less that of the previous fence.
+// A stored list is a version byte, and then two uvarints for each fence: the differences of its epoch and its position
+// from those of the previous fence.
 const version = 1
 
 var errCorrupt = errors.New("stored writer fences are corrupt")

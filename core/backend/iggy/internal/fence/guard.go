@@ -18,38 +18,50 @@ type Lease interface {
 	Current(context.Context) error
 }
 
-// Unfenced is the Lease of a writer that does not stamp its messages. They count whenever they arrive.
+// Unfenced is the Lease of a writer that puts no epoch in its messages. No fence hides those, so there is nothing to
+// check.
 type Unfenced struct{}
 
 // Current implements Lease.
 func (Unfenced) Current(context.Context) error { return nil }
 
-// Tenure is the Lease of one partition, which can be handed over before it runs out.
+// Tenure is a gateway's right to lead one partition. Unlike a plain Lease, it can also end by a handover, in which the
+// gateway releases the partition to another one.
 type Tenure interface {
 	Lease
-	// During makes a call that the handover cancels, and waits for.
+	// During runs call. A handover cancels the call's context, and waits for it to return before it releases the
+	// partition.
 	During(ctx context.Context, call func(context.Context) error) error
 }
 
-// Guard returns a driver that writes only while the lease is held. It also checks the lease
-// after each send and poll, because a response that arrives later may describe void messages.
+// Guard returns a driver that checks the lease before it sends messages, or changes a topic or its segments. Other
+// calls, such as those that create streams, pass unchecked.
+//
+// It also checks the lease after each send and poll. A response that arrives after the lease has ended may describe
+// messages that a successor's fence hides, so no client may learn of it.
 func Guard(server driver.Driver, lease Lease) driver.Driver {
 	return GuardTenure(server, noHandover{lease})
 }
 
-// GuardTenure is Guard, and keeps two leaders' barriers apart, and their deletions of segments. A
-// barrier stores and deletes a consumer offset, and Iggy 0.9 panics at two deletions in a row.
-// Segments are deleted by count, so a late request would take one that the next leader needs.
+// GuardTenure is Guard for a partition that can be handed over. It also makes a handover wait for two kinds of
+// requests, which must not overlap those of the next leader:
+//
+//   - A driver.Barrier stores and then deletes a consumer offset. If two leaders' barriers overlap, Iggy 0.9 gets two
+//     deletions in a row, and panics.
+//   - A request to delete segments names only their number. If it arrived after the next leader's own, it would delete
+//     a segment that is still needed.
 func GuardTenure(server driver.Driver, tenure Tenure) driver.Driver {
 	return guard{server, tenure, server.Capabilities().Barrier != nil}
 }
 
+// noHandover is the Tenure of a Lease that is never handed over.
 type noHandover struct{ Lease }
 
 func (noHandover) During(ctx context.Context, call func(context.Context) error) error {
 	return call(ctx)
 }
 
+// guard is the driver that Guard and GuardTenure return.
 type guard struct {
 	driver.Driver
 	lease Tenure
@@ -57,7 +69,7 @@ type guard struct {
 	pollsWrite bool
 }
 
-// check returns an error that matches only backend.ErrUnavailable.
+// check checks the lease. Its error does not wrap the cause, so that it matches only backend.ErrUnavailable.
 func (g guard) check(ctx context.Context) error {
 	if err := g.lease.Current(ctx); err != nil {
 		return fmt.Errorf("%w: the lease is not confirmed: %v", backend.ErrUnavailable, err)
@@ -65,6 +77,7 @@ func (g guard) check(ctx context.Context) error {
 	return nil
 }
 
+// write makes a request if the lease is held.
 func (g guard) write(ctx context.Context, request func() error) error {
 	if err := g.check(ctx); err != nil {
 		return err
@@ -72,7 +85,8 @@ func (g guard) write(ctx context.Context, request func() error) error {
 	return request()
 }
 
-// send treats an acknowledgement that arrives after the lease as no response.
+// send is write for a request that stores messages. If the lease is not confirmed when the acknowledgement arrives, the
+// messages may lie behind a successor's fence. The send then counts as unanswered.
 func (g guard) send(ctx context.Context, request func() error) error {
 	if err := g.write(ctx, request); err != nil {
 		return err
@@ -91,11 +105,11 @@ func (g guard) Send(ctx context.Context, t driver.Topic, partition uint32, runs 
 	return receipt, err
 }
 
-// exclusive is write for a request that must not overlap those of the next leader.
+// exclusive is write for a request that must not overlap those of the next leader. A handover waits for it.
 func (g guard) exclusive(ctx context.Context, request func(context.Context) error) error {
 	return g.write(ctx, func() error {
 		err := g.lease.During(ctx, request)
-		if errors.Is(err, context.Canceled) && ctx.Err() == nil { // by the handover
+		if errors.Is(err, context.Canceled) && ctx.Err() == nil { // the handover has canceled it
 			return cmp.Or(g.check(ctx), err)
 		}
 		return err
@@ -138,7 +152,8 @@ func (g guard) DeleteTopic(ctx context.Context, t driver.Topic) error {
 	return g.write(ctx, func() error { return g.Driver.DeleteTopic(ctx, t) })
 }
 
-// Capabilities guards those that write.
+// Capabilities returns the driver's capabilities, with guards on those that change a topic: TornWrites, Segments,
+// Barrier and Eraser.
 func (g guard) Capabilities() driver.Capabilities {
 	caps := g.Driver.Capabilities()
 	if caps.TornWrites != nil {
@@ -192,7 +207,8 @@ type guardedSegments struct {
 	guard guard
 }
 
-// DeleteSegments outlasts the tenure, because a canceled request may still be executed.
+// DeleteSegments ignores the cancellation by a handover, because Iggy may still execute a canceled request. It returns
+// only when the request can no longer take effect, or the caller's own ctx ends.
 func (g guardedSegments) DeleteSegments(ctx context.Context, t driver.Topic, partition, count uint32) error {
 	return g.guard.exclusive(ctx, func(context.Context) error {
 		err := g.Segments.DeleteSegments(ctx, t, partition, count)
