@@ -10,8 +10,9 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/control/protocol"
 )
 
-// checkAddresses refuses to announce a member at an address of another one, whose partitions
-// clients could then not reach. If the other one may have died, the member waits for its lease.
+// checkAddresses returns an error if m advertises an address of another member, because clients could then not reach
+// that member's partitions. If the other member is known to run, the error is final. Otherwise m may be its
+// replacement, and gets the retriable ErrAddressBusy until the other member is removed.
 func (c *Controller) checkAddresses(m protocol.Member) error {
 	for _, other := range protocol.ReadMembers(c.Journal) {
 		if other.Node == m.Node || !other.Announced {

@@ -23,18 +23,20 @@ import (
 // errOutdated means that the journal has changed since a step was planned.
 var errOutdated = fmt.Errorf("%w: the placement of partitions is outdated", backend.ErrUnavailable)
 
-// assigner carries out plans. It works only after a member, an assignment or a topic has changed.
+// assigner stores the assignments that its planner asks for. It works in rounds, and a round is due only after a
+// member, an assignment, a pin or a topic has changed.
 type assigner struct {
 	Deps
 	feed   *feed
 	topics *topicSet
-	due    chan struct{}
-	// counts is the argument of SetTopics, and assigned is the last one that a round has completed.
+	due    chan struct{} // has a value if a round is due
+	// counts is the number of partitions of each topic, from the last call of SetTopics. assigned is the value of
+	// counts for which a round has last taken all its steps.
 	counts, assigned atomic.Pointer[map[uuid.UUID]int32]
 
-	turn    *semaphore.Weighted // held during a round
+	turn    *semaphore.Weighted // held during a round, so that rounds do not overlap; guards the fields below
 	planner planner
-	deleted []uuid.UUID // topics to sweep
+	deleted []uuid.UUID // the deleted topics whose keys sweep has yet to remove
 }
 
 func newAssigner(deps Deps, feed *feed, topics *topicSet) *assigner {
@@ -82,7 +84,8 @@ func (a *assigner) setTopics(ctx context.Context, counts map[uuid.UUID]int32) er
 	return err
 }
 
-// round takes all steps that are possible now.
+// round plans and takes all steps that are possible now, and then removes obsolete keys. If the journal changes so that
+// the plan no longer fits, it plans again.
 func (a *assigner) round(ctx context.Context) error {
 	if err := a.turn.Acquire(ctx, 1); err != nil {
 		return fmt.Errorf("%w: %w", backend.ErrUnavailable, err)
@@ -102,9 +105,10 @@ func (a *assigner) round(ctx context.Context) error {
 	}
 }
 
-// take takes steps, in commits of limited size.
+// take stores the steps in the journal, in commits of limited size, and logs what it has changed.
 func (a *assigner) take(ctx context.Context, steps []step) error {
 	var added, moved, releasing int
+	// The counts are logged even if a later commit fails.
 	defer func() {
 		level := zap.DebugLevel // for new partitions
 		if moved+releasing > 0 {
@@ -132,8 +136,9 @@ func (a *assigner) take(ctx context.Context, steps []step) error {
 	return nil
 }
 
-// decide checks steps against the journal, and returns their changes. Releases use up a term too,
-// so that the term shows whether the journal has lost them.
+// decide returns the journal changes for steps, or errOutdated if a step no longer fits the journal. It runs within an
+// amendment. It raises the stored term even if all steps are releases, so that a journal that loses them has a lower
+// term than the members have seen; see protocol.Progress.
 func (a *assigner) decide(steps []step) ([]journal.Change, error) {
 	before, err := readCounters(a.Journal)
 	if err != nil {
@@ -153,7 +158,8 @@ func (a *assigner) decide(steps []step) ([]journal.Change, error) {
 		case led || !members[s.to].Eligible():
 			return nil, errOutdated
 		default:
-			// Clients may remember the epochs of a deleted topic with the same name.
+			// A new partition starts at the highest leader epoch so far, because clients may remember the epochs of a
+			// deleted topic with the same name. A partition that has been led before needs a higher epoch than it had.
 			next = protocol.Assignment{Node: members[s.to].Node, Incarnation: s.to, Term: after.term, Epoch: before.epoch}
 			if assigned {
 				next.Epoch = leaderepoch.Next(s.from.Epoch, now)
@@ -167,8 +173,9 @@ func (a *assigner) decide(steps []step) ([]journal.Change, error) {
 	return append(changes, after.changes()...), nil
 }
 
-// sweep removes what was stored for topics while the catalog was removing them. Nothing more is
-// stored once their entries are gone.
+// sweep removes the keys that deleted topics have left in the journal. A member may store a key while the catalog is
+// removing the topic's other keys. Once the topic's entry is gone, the controller stores no more of them, so one sweep
+// is enough.
 func (a *assigner) sweep(ctx context.Context) error {
 	for a.deleted = append(a.deleted, a.topics.takeDeleted()...); len(a.deleted) > 0; a.deleted = a.deleted[1:] {
 		id := a.deleted[0]

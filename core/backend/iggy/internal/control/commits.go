@@ -14,18 +14,22 @@ import (
 	"github.com/iggykafka/gateway/internal/storage/leaderepoch"
 )
 
-// sharedAmends lets the commits of all members share a send. Each is checked only against the members
-// and assignments, and those change in amendments that go alone.
+// This file handles the calls with which a member changes the journal for its partitions.
+
+// sharedAmends is a Journal whose amendments may be sent to Iggy together with those of other members. An amendment is
+// then decided without seeing the others in the same send. That is safe for members' commits: they are checked only
+// against the members and the assignments, and the amendments that change those are sent alone.
 type sharedAmends struct {
 	Journal
-	writer uuid.UUID
-	size   int
+	writer uuid.UUID // the member that commits
+	size   int       // about how many bytes it commits
 }
 
 func (j sharedAmends) Amend(ctx context.Context, decide func() []journal.Change) error {
 	return j.AmendFor(ctx, j.writer, j.size, decide)
 }
 
+// commit handles protocol.Commit. Each of the request's commits is made or refused as a whole.
 func (c *Controller) commit(ctx context.Context, r protocol.CommitRequest) (protocol.CommitResponse, error) {
 	refused := map[int]*peer.Error{}
 	shared := sharedAmends{Journal: c.Journal, writer: r.Incarnation}
@@ -52,8 +56,8 @@ func (c *Controller) commit(ctx context.Context, r protocol.CommitRequest) (prot
 	return protocol.CommitResponse{Position: position, Refused: refused}, nil
 }
 
-// permitted returns the changes of a member's commit, without those of deleted topics, which
-// nobody would remove again.
+// permitted returns the changes of a member's commit, or an error if the member may not make one of them. It leaves out
+// the keys of deleted topics, because nobody would remove those again.
 func (c *Controller) permitted(m protocol.Member, commit []protocol.Change) ([]journal.Change, error) {
 	changes := make([]journal.Change, 0, len(commit))
 	for _, change := range commit {
@@ -74,7 +78,7 @@ func (c *Controller) permitted(m protocol.Member, commit []protocol.Change) ([]j
 	return changes, nil
 }
 
-// named returns the caller's assignments that a request names.
+// named returns the assignments of the request's partitions, if the caller still leads them in the given terms.
 func (c *Controller) named(r protocol.PartitionsRequest) map[backend.Partition]protocol.Assignment {
 	found := map[backend.Partition]protocol.Assignment{}
 	for p, term := range r.Terms {
@@ -85,6 +89,7 @@ func (c *Controller) named(r protocol.PartitionsRequest) map[backend.Partition]p
 	return found
 }
 
+// released handles protocol.Released. It stores assignments without a leader, which makes the partitions free.
 func (c *Controller) released(ctx context.Context, r protocol.PartitionsRequest) (protocol.Position, error) {
 	return c.orderedByMember(ctx, r.Header, func(protocol.Member) (changes []journal.Change, _ error) {
 		for p, a := range c.named(r) {
@@ -94,6 +99,7 @@ func (c *Controller) released(ctx context.Context, r protocol.PartitionsRequest)
 	})
 }
 
+// raiseEpoch handles protocol.RaiseEpoch.
 func (c *Controller) raiseEpoch(ctx context.Context, r protocol.PartitionsRequest) (protocol.Position, error) {
 	return c.orderedByMember(ctx, r.Header, func(protocol.Member) (changes []journal.Change, _ error) {
 		named := c.named(r)

@@ -23,8 +23,7 @@ const retryInterval = 100 * time.Millisecond
 // Config describes the gateway that is the controller.
 type Config struct {
 	NodeID int32
-	// Incarnation is that of the gateway's member, which must have been promoted. It is also the
-	// journal.Journal.Holder.
+	// Incarnation identifies the gateway's own member, which must have been promoted. It equals journal.Journal.Holder.
 	Incarnation uuid.UUID
 	LeaseTime   time.Duration
 }
@@ -47,7 +46,7 @@ type Deps struct {
 	Now func() time.Time
 }
 
-// Controller serves the members. It is safe for concurrent use.
+// Controller handles the members' calls, watches their leases, and assigns partitions. It is safe for concurrent use.
 type Controller struct {
 	cfg Config
 	Deps
@@ -56,17 +55,18 @@ type Controller struct {
 	topics   *topicSet
 	sessions *sessions
 	assigner *assigner
-	// inherited is the journal's progress at the takeover.
+	// inherited is how far the journal had come when this controller took over.
 	inherited protocol.Progress
-	// revision is the last metastore.KeyRevision that was decided. Only amendments use it.
+	// revision is the last value that this controller has chosen for metastore.KeyRevision. Amendments that share a
+	// send do not see each other's values in the journal. Only amendments use the field, so it needs no lock.
 	revision int64
-	// probed wakes the monitor. It has capacity 1.
+	// probed wakes monitor when a probe has ended. It has capacity 1.
 	probed chan struct{}
 }
 
-// Start takes over from the previous controller, and serves members until Stop. Their leases are
-// running out, so call it as soon as the journal is open. From then on, only the controller may
-// write metastore.KeyTerm and metastore.KeyEpoch.
+// Start takes over from the previous controller, and serves members until Stop. Nobody renews the members' leases until
+// then, so call it as soon as the journal is open. From then on, only the controller may write metastore.KeyTerm and
+// metastore.KeyEpoch.
 func Start(ctx context.Context, cfg Config, deps Deps) (*Controller, error) {
 	if err := checkRecords(deps.Journal); err != nil {
 		return nil, err
@@ -97,7 +97,8 @@ func Start(ctx context.Context, cfg Config, deps Deps) (*Controller, error) {
 	return c, nil
 }
 
-// observe is called for each commit, before the journal decides the next Amend.
+// observe passes a commit on to the topics, the feed and the assigner. The journal calls it first with its whole
+// content, and then for each commit, before it decides the next amendment.
 func (c *Controller) observe(changes []journal.Change) {
 	topics := c.topics.apply(changes)
 	if leadership := c.feed.append(changes); leadership || topics {
@@ -105,11 +106,11 @@ func (c *Controller) observe(changes []journal.Change) {
 	}
 }
 
-// SetTopics sets the number of partitions of each topic. It returns when the new ones are
-// assigned, if any member takes partitions. After an error the controller keeps trying.
+// SetTopics sets the number of partitions of each topic. It returns when the new partitions are assigned, or at once if
+// no member is eligible. After an error the controller keeps trying.
 //
-// A topic counts only while the journal has its metastore.TopicEntry. Its assignments go away with
-// that entry, so an outdated argument removes nothing.
+// Whether a topic exists is decided by its metastore.TopicEntry in the journal, and its assignments are removed with
+// that entry. So an outdated argument that lacks a topic removes nothing.
 func (c *Controller) SetTopics(ctx context.Context, partitions map[uuid.UUID]int32) error {
 	if c.tasks.Context().Err() != nil {
 		return backend.ErrNotController
@@ -131,7 +132,8 @@ func (c *Controller) NewTerm(ctx context.Context) (uint32, error) {
 	return term, nil
 }
 
-// Ready makes Membership.Controller name this gateway, which must have joined.
+// Ready records that this gateway runs the coordinators. Members then report it as backend.Membership.Controller. The
+// gateway's own member must have joined.
 func (c *Controller) Ready(ctx context.Context) error {
 	return retry(ctx, c.Journal, func() error {
 		return amend(ctx, c.Journal, func() ([]journal.Change, error) {
@@ -159,12 +161,13 @@ func (c *Controller) accept(h protocol.Header) error {
 	return nil
 }
 
-// position returns the latest position, if no successor can have changed the journal before the call.
+// position returns the position of the latest commit. It first confirms the journal's lease, because otherwise a
+// successor may already have made later commits.
 func (c *Controller) position(ctx context.Context) (protocol.Position, error) {
 	if err := c.Journal.Current(ctx); err != nil {
 		return 0, fmt.Errorf("%w: %v", backend.ErrNotController, err)
 	}
-	if c.tasks.Context().Err() != nil { // the feed may lack the last commits
+	if c.tasks.Context().Err() != nil { // after Stop, the feed may lack the last commits
 		return 0, backend.ErrNotController
 	}
 	return c.feed.end(), nil

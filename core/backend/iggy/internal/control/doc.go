@@ -1,51 +1,64 @@
-// Package control is the controller of several active gateways. It runs in the gateway that owns
-// the journal, grants leases to the members (package member), assigns partitions to them, and
-// keeps their caches of the journal up to date.
+// Package control is the controller of several active gateways. It runs in the gateway that holds the journal. It
+// grants leases to the gateways, which are its "members" (package member), assigns partitions to them, and keeps their
+// caches of the journal up to date.
 //
-// Package lease has the rules of those leases. A new controller assumes that every stored member has
-// just got one, except for its predecessor, whose only lease was that of the journal.
+// Package lease has the rules of those leases. A new controller does not know when its predecessor last granted them,
+// so it assumes that every stored member has just got one. The exception is the predecessor itself, whose only lease
+// was that of the journal.
+//
+// # Terms
+//
+//   - An "incarnation" is the random ID under which a gateway has joined. It is new after a restart or a lost lease.
+//   - A member is "eligible" if it may be given partitions. The controller's own member is "promoted".
+//   - An "assignment" is the journal's record of which incarnation leads a partition. Its "term" rises with each new
+//     leader, and orders the partition's writers (package fence).
+//   - An "amendment" is a call of Journal.Amend, which decides on changes from the journal's latest content and stores
+//     them, as one atomic step.
+//   - A "position" counts this controller's commits, and tells how current a member's cache is.
 //
 // # Assignments
 //
-// A partition is free when its leader has released it or has been removed. Only a free partition
-// is assigned, with a higher term and leader epoch, so it never has two leaders. Every change is
-// decided within Journal.Amend, from what the journal shows. A commit with an unknown outcome or a
-// failover in the middle of a move thus needs no recovery, and a deposed controller changes nothing.
+// A partition is "free" when its leader has released it or has been removed. Only a free partition is assigned, with a
+// higher term and leader epoch, so it never has two leaders. Every change is decided within an amendment, from what the
+// journal shows. So nothing has to be recovered after a commit with an unknown outcome, or after a failover in the
+// middle of a move. A controller that has been replaced changes nothing.
 //
-// An operator may pin a partition to a node ID. That only changes the plan, and only while the node
-// takes partitions, so a pinned partition moves like any other.
+// An operator may "pin" a partition to a node ID. That only changes which leader the controller plans for, and only
+// while that node is eligible. The partition moves there by the same steps as any other.
 //
 // # Delayed calls
 //
-// A call names the journal's holder, so only one controller accepts it. Calls that change the
-// journal have a sequence number, which is checked within the same Amend. Once a call has been
-// accepted, the member's earlier ones are in the journal or never will be. A member can change
-// only the keys of its own partitions.
+// A call can arrive long after its sender has given up on it. Each call names the controller that it is meant for, so
+// no other controller accepts it. Calls that change the journal are "ordered": they have a sequence number, and the
+// amendment that makes the change refuses it if a later call has been accepted. So once a call has been accepted, the
+// member's earlier ones are in the journal or never will be. Of the partitions' keys, a member can change only those of
+// its own partitions.
 //
 // # Caches
 //
-// A member loads a snapshot from each new controller, and then fetches commits in order. Responses
-// carry a position, which the member awaits: it reads its own writes, and uses a lease only with a
-// current cache. A snapshot is served only within the journal's lease, so no cache goes back.
+// A member loads a snapshot from each new controller, and then fetches commits in order. Responses carry a position,
+// and the member waits until its cache has reached it. So it reads its own writes, and uses a lease only with a current
+// cache. The controller serves a snapshot only while its own lease is confirmed, so a snapshot never takes a cache back
+// to an earlier state.
 //
 // # A journal that loses its end
 //
-// A controller that survives the restart of Iggy writes the journal again from memory. Otherwise
-// its successor may start from an earlier state. A member that has seen more (protocol.Progress) than
-// the successor inherited is refused, and gives up its lease. To find out before it uses the
-// restarted server, a member confirms its lease after each new connection.
+// When Iggy restarts, it may have lost the journal's last records. If the controller is still running, it writes the
+// journal again from memory. Otherwise its successor may start from an earlier state than a member has already seen
+// (protocol.Progress). The successor refuses such a member, which gives up its lease. A member confirms its lease after
+// each new connection to Iggy, so that it finds this out before it uses the restarted server.
 //
 // # Members
 //
 // Every gateway is a member, and those other than the controller also stand by for the journal. A member caches
 // the journal without offsets, groups and transaction entries.
 //
-//   - A topic is missing only after the controller has confirmed that.
-//   - A leader reaches Iggy and the journal for a partition only within its tenure.
-//   - The controller does not announce a member at an address of a running one.
-//   - A member gives its lease up if it may have missed a change of the ACLs or users for 10 s, because a
-//     denial would be fatal to its clients. A renewal proves that its cache is current, and without a
-//     controller so does the journal in Iggy.
+//   - A member reports a topic as missing only after the controller has confirmed that.
+//   - A gateway uses Iggy and the journal for a partition only while it leads the partition (fence.Tenure).
+//   - The controller does not list a member as a broker at an address that another running member has.
+//   - A member gives its lease up if it may have missed a change of the ACLs or users for 10 s, because a denial would
+//     be fatal to its clients. A renewal proves that its cache is current. Without a controller, it compares the cache
+//     with the journal in Iggy.
 //
 // # Moves
 //
@@ -58,8 +71,9 @@
 //  2. After that release, or after the leader has been removed, the controller assigns the partition with a
 //     higher writer epoch and leader epoch.
 //  3. The new leader builds it from the journal, and fences it before clients, retention or compaction use it.
-//     Any producer may have written through another gateway, so each one's first batch is searched for in the
-//     log.
+//
+// Any producer may have written through another gateway, so the new leader searches the log for each producer's first
+// batch, which may be a retry.
 //
 // # Without a controller
 //
@@ -68,7 +82,8 @@
 // DeleteRecords, retention and compaction. After Iggy has restarted, a member uses it only once the controller
 // has confirmed its lease with a write.
 //
-// With read_servers on a single server before 0.10, the gateways survive a break of 7 s in the connections
-// between them, and otherwise one of 1 s. A topic can be deleted, and a share group's offsets described or
-// changed, only while the partitions' leaders respond.
+// If the connections between the gateways break, the gateways keep their leases for 7 s if Iggy can show that they
+// still run. That takes a single server before 0.10, and the permission read_servers. Otherwise they survive a break of
+// 1 s. A topic can be deleted, and a share group's offsets described or changed, only while the partitions' leaders
+// respond.
 package control

@@ -11,26 +11,28 @@ import (
 )
 
 const (
-	// responseBytes is the size at which a response takes no further commit or pair.
+	// responseBytes is the size at which a response to Fetch or Snapshot is full.
 	responseBytes = 1 << 20
-	// backlogBytes bounds the commits that are kept. A cache that is further behind loads a snapshot.
+	// backlogBytes bounds the backlog. A member whose cache is further behind has to load a snapshot.
 	backlogBytes = 16 << 20
 )
 
-// feed is the part of the journal that members cache, and its latest commits.
+// feed is the source from which the members update their caches. It has a copy of the keys that members cache, for
+// snapshots, and a backlog of the latest commits to those keys, for fetches.
 type feed struct {
-	grown tasks.Signal
+	grown tasks.Signal // notified after each commit
 
 	mu       sync.Mutex
 	content  *pairs.Map
 	position protocol.Position
-	backlog  [][]protocol.Change // the last one led to position
+	backlog  [][]protocol.Change // oldest first; the last commit led to position
 	bytes    int                 // of backlog
 }
 
 func newFeed() *feed { return &feed{content: pairs.New()} }
 
-// append adds a commit, and reports whether it changes a member or an assignment.
+// append adds a commit, unless members cache none of its keys. It reports whether the commit changes a member, an
+// assignment or a pin.
 func (f *feed) append(commit []journal.Change) (leadership bool) {
 	var changes []protocol.Change
 	for _, c := range commit {
@@ -61,13 +63,15 @@ func (f *feed) end() protocol.Position {
 	return f.position
 }
 
+// latest returns a copy of the content, and its position.
 func (f *feed) latest() (*pairs.Map, protocol.Position) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return f.content.Clone(), f.position
 }
 
-// after returns commits that follow a position, or protocol.ErrBehind.
+// after returns the commits that follow a position, up to about responseBytes. It returns protocol.ErrBehind if the
+// position is not in the backlog.
 func (f *feed) after(position protocol.Position) (protocol.FetchResponse, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()

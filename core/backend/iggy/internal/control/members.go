@@ -17,10 +17,13 @@ import (
 	"github.com/iggykafka/gateway/internal/scaleout/peer"
 )
 
+// This file handles the calls that make up a membership: a gateway joins, announces that it accepts clients, renews its
+// lease, leaves by handing over its partitions, and quits.
+
 var errNotJoined = errors.New("the controller's own gateway is not a member")
 
-// takeOver removes the previous controller, whose lease has ended with that of the journal, and
-// records that the same holds for this one.
+// takeOver removes the previous controller from the members, because its only lease was that of the journal. It marks
+// this gateway's member as promoted, so that the next controller can do the same.
 func (c *Controller) takeOver(ctx context.Context) error {
 	members := protocol.ReadMembers(c.Journal)
 	var changes []journal.Change
@@ -39,7 +42,8 @@ func (c *Controller) takeOver(ctx context.Context) error {
 	return nil
 }
 
-// caller returns the member that has made a call.
+// caller returns the member that has made a call. It returns ErrNotMember if that member is unknown, revoked or about
+// to be removed.
 func (c *Controller) caller(h protocol.Header) (protocol.Member, error) {
 	if err := c.accept(h); err != nil {
 		return protocol.Member{}, err
@@ -51,7 +55,9 @@ func (c *Controller) caller(h protocol.Header) (protocol.Member, error) {
 	return m, nil
 }
 
-// ordered makes the changes of an ordered call.
+// ordered handles an ordered call. In one amendment, it checks the call's sequence number and stores the changes that
+// decide returns. It also raises the journal's revision, so that a loss of those changes can be detected; see
+// protocol.Progress. It returns the position that the member's cache has to reach.
 func (c *Controller) ordered(ctx context.Context, j metastore.Journal, h protocol.Header, decide func() ([]journal.Change, error)) (protocol.Position, error) {
 	if err := c.accept(h); err != nil {
 		return 0, err
@@ -89,6 +95,8 @@ func (c *Controller) orderedByMember(ctx context.Context, h protocol.Header, dec
 	})
 }
 
+// join handles protocol.Join. If another member has the same node ID, the caller gets ErrNodeBusy and tries again until
+// that member is removed, or ErrDuplicate once that member has proven to be running.
 func (c *Controller) join(ctx context.Context, r protocol.JoinRequest) (protocol.Position, error) {
 	joining := protocol.Member{
 		Node: r.Node, Incarnation: r.Incarnation, Address: r.Address, Lease: r.Lease, Grace: r.Grace, Promoted: r.Incarnation == c.cfg.Incarnation,
@@ -102,14 +110,15 @@ func (c *Controller) join(ctx context.Context, r protocol.JoinRequest) (protocol
 		stored, taken := protocol.ReadMember(c.Journal, r.Node)
 		switch {
 		case !taken || r.Predecessors.Has(stored.Incarnation):
-			// An incarnation joins again only if it has never used a lease.
+			// The node ID is free, or belongs to a stopped incarnation in the caller's own process. Resetting the
+			// session is safe even if it has ended, because an incarnation asks to join only until it has used a lease.
 			return []journal.Change{record}, c.sessions.with(r.Incarnation, func(s *session) error {
 				*s = session{Monitor: lease.NewMonitor(time.Now()), sequence: s.sequence}
 				return nil
 			})
 		case stored.Revoked:
 			return nil, protocol.ErrNodeBusy
-		case stored.Incarnation == r.Incarnation:
+		case stored.Incarnation == r.Incarnation: // a retry
 			return nil, c.sessions.grant(protocol.RenewRequest{Header: r.Header})
 		}
 		if c.outlives(stored, joining) {
@@ -123,9 +132,11 @@ func (c *Controller) join(ctx context.Context, r protocol.JoinRequest) (protocol
 	return position, err
 }
 
-// outlives reports whether a member is still running while another gateway asks for its node id or
-// address. It counts as running if it renews its lease well after the first attempt, because the
-// last renewal of a process that was killed can arrive late.
+// outlives reports whether the member m is known to be still running, while the gateway joining asks for its node ID or
+// address. If m has crashed, joining is its replacement. Otherwise the configuration is wrong.
+//
+// The last renewal of a killed process can arrive late. So m counts as running only if it is the controller, or has
+// renewed its lease more than a quarter of a lease after joining first asked. A member that is leaving never counts.
 func (c *Controller) outlives(m, joining protocol.Member) (running bool) {
 	other := c.sessions.get(m.Incarnation)
 	_ = c.sessions.with(joining.Incarnation, func(s *session) error {
@@ -138,16 +149,18 @@ func (c *Controller) outlives(m, joining protocol.Member) (running bool) {
 	return running && !m.Leaving
 }
 
+// renew handles protocol.Renew.
 func (c *Controller) renew(ctx context.Context, r protocol.RenewRequest) (protocol.Position, error) {
 	m, err := c.caller(r.Header)
 	if err == nil {
 		err = c.sessions.grant(r)
 	}
+	// A controller of an earlier release may have stored the member without these fields.
 	if err == nil && (m.Grace != r.Grace || m.JournalVersion != r.JournalVersion) {
 		err = c.update(ctx, m, func(m *protocol.Member) { m.Grace, m.JournalVersion = r.Grace, r.JournalVersion })
 	}
 	if err == nil && r.Confirm {
-		err = raiseTerm(ctx, c.Journal, 0)
+		err = raiseTerm(ctx, c.Journal, 0) // only for the write, which proves that this controller holds the journal
 	}
 	if err != nil {
 		return 0, err
@@ -155,7 +168,7 @@ func (c *Controller) renew(ctx context.Context, r protocol.RenewRequest) (protoc
 	return c.position(ctx)
 }
 
-// update changes the record of a member, if that is still stored.
+// update changes the record of a member, unless the member has been removed or replaced.
 func (c *Controller) update(ctx context.Context, of protocol.Member, change func(*protocol.Member)) error {
 	return c.Journal.Amend(ctx, func() []journal.Change {
 		m, _ := protocol.ReadMember(c.Journal, of.Node)
@@ -167,7 +180,8 @@ func (c *Controller) update(ctx context.Context, of protocol.Member, change func
 	})
 }
 
-// announce also assigns the free partitions, so that the first gateway starts with all of them.
+// announce handles protocol.Announce. It first checks that the controller can call the member. It also assigns the free
+// partitions before it responds, so that the first gateway of a deployment starts with all of them.
 func (c *Controller) announce(ctx context.Context, r protocol.AnnounceRequest) (protocol.Position, error) {
 	m, err := c.caller(r.Header)
 	if err != nil {
@@ -190,6 +204,7 @@ func (c *Controller) announce(ctx context.Context, r protocol.AnnounceRequest) (
 	return c.position(ctx)
 }
 
+// leave handles protocol.Leave. The member is no longer eligible afterwards, so the assigner moves its partitions.
 func (c *Controller) leave(ctx context.Context, h protocol.Header) (protocol.Position, error) {
 	position, err := c.orderedByMember(ctx, h, func(m protocol.Member) ([]journal.Change, error) {
 		m.Leaving = true
@@ -201,6 +216,7 @@ func (c *Controller) leave(ctx context.Context, h protocol.Header) (protocol.Pos
 	return position, err
 }
 
+// quit handles protocol.Quit. It removes the member, and makes its session refuse all further ordered calls.
 func (c *Controller) quit(ctx context.Context, h protocol.Header) (peer.Empty, error) {
 	if err := c.accept(h); err != nil {
 		return peer.Empty{}, err
@@ -209,7 +225,8 @@ func (c *Controller) quit(ctx context.Context, h protocol.Header) (peer.Empty, e
 	if err == nil {
 		c.Log.Info("a gateway has left", zap.Int32("node_id", h.Node))
 	}
-	// Within the Amend, so that it cannot come between the steps of a delayed Join.
+	// The session ends within the amendment. Otherwise a delayed Join could pass the check of its sequence number
+	// first, and reset the session afterwards.
 	return peer.Empty{}, c.Journal.Amend(ctx, func() []journal.Change {
 		c.sessions.update(h.Incarnation, func(s *session) {
 			*s = session{sequence: math.MaxUint64}

@@ -13,12 +13,13 @@ import (
 )
 
 const (
-	// maxTickInterval bounds how late the controller notices anything.
+	// maxTickInterval is the longest time between two ticks of monitor.
 	maxTickInterval = 100 * time.Millisecond
 	probeTimeout    = 5 * time.Second
 )
 
-// monitor hosts the lease.Monitor of each member until ctx ends.
+// monitor removes the members that have failed. A lease.Monitor makes the decisions for each member. This loop gives
+// them the time and the journal's records, and carries out their actions, until ctx ends.
 func (c *Controller) monitor(ctx context.Context) {
 	ticker := time.NewTicker(min(c.cfg.LeaseTime/20, maxTickInterval))
 	defer ticker.Stop()
@@ -29,6 +30,8 @@ func (c *Controller) monitor(ctx context.Context) {
 		case <-ticker.C:
 		case <-c.probed:
 		}
+		// If the controller itself has had to wait for Iggy, members could not renew their leases, and are not to
+		// blame.
 		stalled := c.Journal.Current(ctx) != nil || time.Since(ticked) > lease.Grace(c.cfg.LeaseTime)
 		content, _ := c.feed.latest()
 		removable := false
@@ -39,12 +42,13 @@ func (c *Controller) monitor(ctx context.Context) {
 			removable = removable || c.sessions.ended(m.Incarnation)
 		}
 		if removable {
-			_ = c.Journal.Amend(ctx, c.removals) // the next round tries again
+			_ = c.Journal.Amend(ctx, c.removals) // after a failure, the next tick tries again
 		}
 	}
 }
 
-// tick carries out what the monitor of a member decides.
+// tick advances the lease.Monitor of one member, and carries out the action that it returns. For lease.Remove it only
+// logs, because monitor removes all such members in one commit.
 func (c *Controller) tick(ctx context.Context, m protocol.Member, stalled bool) {
 	var action lease.MonitorAction
 	s := c.sessions.update(m.Incarnation, func(s *session) {
@@ -91,7 +95,8 @@ func (c *Controller) check(ctx context.Context, m protocol.Member, connections [
 	}
 }
 
-// diagnose interprets the result of a probe, given the member's connections to Iggy.
+// diagnose turns the error of a probe into a finding. A failed connection can come from a crash or from the network, so
+// in that case it asks Iggy whether the member's connections to it are still open.
 func (c *Controller) diagnose(ctx context.Context, probed error, connections []string) lease.Finding {
 	switch {
 	case probed == nil:
@@ -117,6 +122,7 @@ func (c *Controller) probe(ctx context.Context, m protocol.Member) error {
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
 	_, err := protocol.Probe.Call(ctx, c.Peers, m.Address, m.Incarnation)
+	// A member without a grace runs release 0.3.0, which does not serve Probe. Its refusal shows that it can be called.
 	if err == nil || m.Grace == 0 && errors.Is(err, peer.ErrNotServed) {
 		return nil
 	}

@@ -12,7 +12,10 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/journal"
 )
 
-// pin stores the leaders that an operator has chosen. The assigner then moves the partitions.
+// A leader that an operator has chosen is stored twice: as a "choice", which names a node ID and lasts, and as a "pin",
+// which names that node's present incarnation and is all that release 0.4.0 knows. See protocol/pins.go.
+
+// pin handles protocol.Pin. It stores the chosen leaders, and the assigner then moves the partitions.
 func (c *Controller) pin(ctx context.Context, r protocol.PinRequest) (protocol.Position, error) {
 	return c.orderedByMember(ctx, r.Header, func(protocol.Member) (changes []journal.Change, _ error) {
 		for p, node := range r.Leaders {
@@ -30,7 +33,7 @@ func (c *Controller) pin(ctx context.Context, r protocol.PinRequest) (protocol.P
 	})
 }
 
-// unpin leaves the choice of some partitions' leaders to the controller again.
+// unpin handles protocol.Unpin. The controller then chooses those partitions' leaders itself again.
 func (c *Controller) unpin(ctx context.Context, r protocol.UnpinRequest) (protocol.Position, error) {
 	return c.orderedByMember(ctx, r.Header, func(protocol.Member) (changes []journal.Change, _ error) {
 		for _, p := range r.Partitions {
@@ -51,8 +54,8 @@ func removals(view journal.View, p backend.Partition, prefixes ...string) (chang
 	return changes
 }
 
-// tidyPins stores the choices that a controller of release 0.4.0 has only pinned. It removes the
-// pins of members that have left, and the keys of topics that an earlier release has deleted.
+// tidyPins applies tidyPin to every partition that has a choice or a pin. It finds the candidates in a copy of the
+// journal, and decides again within the amendment.
 func (a *assigner) tidyPins(ctx context.Context) error {
 	content, _ := a.feed.latest()
 	members := protocol.ByIncarnation(protocol.ReadMembers(content))
@@ -77,14 +80,15 @@ func (a *assigner) tidyPins(ctx context.Context) error {
 	return nil
 }
 
+// tidyPin returns the changes that bring a partition's choice and pin up to date, if any.
 func (a *assigner) tidyPin(view journal.View, members map[uuid.UUID]protocol.Member, p backend.Partition) []journal.Change {
 	pinned, live := members[protocol.ReadPin(view, p)]
 	switch node, _ := protocol.ReadChoice(view, p); {
-	case !a.topics.exists(p.Topic):
+	case !a.topics.exists(p.Topic): // an earlier release has deleted the topic, and left these keys
 		return removals(view, p, metastore.KeyChoice, metastore.KeyPin)
-	case !live:
+	case !live: // the pinned member has left
 		return removals(view, p, metastore.KeyPin)
-	case node != pinned.Node:
+	case node != pinned.Node: // a controller of release 0.4.0 has stored only the pin
 		return []journal.Change{protocol.SetChoice(p, pinned.Node)}
 	}
 	return nil

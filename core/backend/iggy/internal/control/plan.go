@@ -14,10 +14,12 @@ import (
 	"github.com/iggykafka/gateway/internal/scaleout/placement"
 )
 
-// maxReleasing bounds the partitions that one member stops at a time. Their clients wait meanwhile.
+// maxReleasing bounds how many partitions one member is asked to release at a time, because their clients wait until
+// they have a new leader.
 const maxReleasing = 256
 
-// step assigns a free partition, or asks its leader to release it.
+// step is one change of an assignment. A move takes two steps, in different plans: the first asks the leader to release
+// the partition, and the second assigns the free partition to its new leader.
 type step struct {
 	partition backend.Partition
 	// from is the assignment that the step replaces. It is the zero value if there is none.
@@ -26,27 +28,33 @@ type step struct {
 	to uuid.UUID
 }
 
-// planner plans the steps toward an even placement. It remembers which topics are where they
-// belong, and reads one of those again only if it changes, or if the others cannot be even without it.
+// planner finds the steps that spread the partitions evenly over the eligible members. Package placement chooses the
+// leaders, and the planner compares its result with the assignments.
+//
+// To avoid reading every assignment after each change, it divides the topics in two. A topic is "settled" if the last
+// plan found all its partitions with their intended leaders, and "open" otherwise or after it changes. A plan places
+// only the open topics, on top of the load of the settled ones. If that gives no even result, it opens all topics.
+//
+// Like package placement, it identifies an eligible member by its index among them, in the order of node IDs.
 type planner struct {
 	feed   *feed
 	exists func(uuid.UUID) bool
 
-	// position and counts are those of the last plan.
+	// position and counts are the feed's position and the topics' partition counts at the last plan.
 	position protocol.Position
 	counts   map[uuid.UUID]int32
-	// open has the topics to plan, and is nil for all. settled has the others, with the number of
-	// partitions that each eligible member leads. load is the sum of those.
+	// open has the open topics, or is nil if all must be opened. settled has, for each settled topic, how many of its
+	// partitions each eligible member leads. load is the sum of those over all settled topics.
 	open    map[uuid.UUID]bool
 	settled map[uuid.UUID][]int
 	load    []int
-	// skewed is true if pins have made a settled topic uneven. Any change may then allow a better
-	// placement of that topic.
+	// skewed is true if pins have made a settled topic uneven. Any change may then allow a better placement of that
+	// topic, so each plan opens all topics.
 	skewed bool
 }
 
-// plan returns the steps that can be taken now, and the position that they are based on. Pins come
-// first. It covers the partitions that are counted or have an assignment, of the topics that exist.
+// plan returns the steps that can be taken now, and the feed's position that they are based on. A pin takes precedence
+// over an even spread. The plan covers each partition of an existing topic that is within counts or has an assignment.
 func (p *planner) plan(counts map[uuid.UUID]int32) ([]step, protocol.Position) {
 	view, position := p.feed.latest()
 	p.catchUp(position, counts)
@@ -66,7 +74,8 @@ func (p *planner) plan(counts map[uuid.UUID]int32) ([]step, protocol.Position) {
 	return steps, position
 }
 
-// catchUp reopens the topics that have changed since the last plan, or all after a change of a member.
+// catchUp opens the topics that have changed since the last plan. It opens all if a member has changed, or if the feed
+// cannot return all commits since then.
 func (p *planner) catchUp(position protocol.Position, counts map[uuid.UUID]int32) {
 	commits, err := p.feed.after(p.position)
 	if err != nil || commits.Position < position {
@@ -100,7 +109,8 @@ func (p *planner) reopen(id uuid.UUID) {
 	p.open[id] = true
 }
 
-// place plans the open topics, which may be all.
+// place returns the steps for the open topics, and settles those that need none. Unless allOpen is set, it returns no
+// steps and even=false if the load cannot be made even by moving only their partitions.
 func (p *planner) place(view journal.View, allOpen bool) (steps []step, even bool) {
 	all := protocol.ReadMembers(view)
 	members := protocol.ByIncarnation(all)
@@ -165,6 +175,7 @@ func (p *planner) place(view journal.View, allOpen bool) (steps []step, even boo
 	return steps, true
 }
 
+// settle marks a topic as settled. leaders has the index of each partition's leader.
 func (p *planner) settle(id uuid.UUID, leaders []int) {
 	led := make([]int, len(p.load))
 	for _, g := range leaders {

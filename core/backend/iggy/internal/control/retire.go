@@ -13,9 +13,10 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/metastore"
 )
 
-// Retire makes the owner of a journal the only active gateway. It waits until the leases of all
-// stored members have run out, and removes the members, their assignments and the published topics.
-// The journal renews its own lease meanwhile. If there are none of those, Retire does no I/O.
+// Retire removes what scale-out has left in the journal, for a gateway that starts without scale-out. Other gateways
+// may still be leading partitions, so it first waits until the leases of all stored members have run out. The journal
+// renews its own lease meanwhile. It then removes the members, the assignments, the pins, and the topics that were
+// published for members. If the journal has none of these, Retire does no I/O.
 func Retire(ctx context.Context, j metastore.Journal, log *zap.Logger) error {
 	if err := checkRecords(j); err != nil {
 		return err

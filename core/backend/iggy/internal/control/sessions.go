@@ -11,8 +11,8 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/pairs"
 )
 
-// sessions is what the controller remembers of each incarnation, beyond the journal. A session
-// outlives its member, to refuse delayed calls.
+// sessions has what the controller keeps in memory about each incarnation that has called it. A session stays after its
+// member has been removed, so that the member's delayed calls can still be refused.
 type sessions struct {
 	mu  sync.Mutex
 	all map[uuid.UUID]*session
@@ -20,14 +20,14 @@ type sessions struct {
 
 type session struct {
 	lease.Monitor
-	// connections are the member's to Iggy, and failure is the error of the last probe.
+	// connections are the member's connections to Iggy, as of its last renewal. failure is the error of the last probe.
 	connections []string
 	failure     error
-	// sequence is that of the last ordered call.
+	// sequence is the sequence number of the last ordered call that was accepted.
 	sequence uint64
-	// contested is when it first asked for the node id or an address of another member.
+	// contested is when the incarnation first asked for another member's node ID or address; see Controller.outlives.
 	contested time.Time
-	// snapshot is being loaded by the member, or is nil.
+	// snapshot is the content that the member is loading page by page, or nil. snapshotAt is its position.
 	snapshot   *pairs.Map
 	snapshotAt protocol.Position
 }

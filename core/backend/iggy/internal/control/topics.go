@@ -13,15 +13,16 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/journal"
 )
 
-// topicSet follows the topic entries in the journal. A topic exists while an entry has its id.
+// topicSet tells the controller which topics exist. It follows the journal's topic entries (metastore.TopicEntry), and
+// a topic exists while at least one entry has its ID.
 type topicSet struct {
 	mu      sync.Mutex
-	loaded  bool
-	byKey   map[string]uuid.UUID
-	entries map[uuid.UUID]int
+	loaded  bool                 // the first call of apply has ended
+	byKey   map[string]uuid.UUID // the topic ID in each entry, by journal key
+	entries map[uuid.UUID]int    // the number of entries that have each ID
 	// inherited has the topics that existed at the takeover.
 	inherited map[uuid.UUID]bool
-	// deleted has the topics whose keys may not all be removed yet.
+	// deleted has the topics that were deleted since the last takeDeleted. They may have left keys in the journal.
 	deleted map[uuid.UUID]bool
 }
 
@@ -29,8 +30,8 @@ func newTopicSet() *topicSet {
 	return &topicSet{byKey: map[string]uuid.UUID{}, entries: map[uuid.UUID]int{}, inherited: map[uuid.UUID]bool{}, deleted: map[uuid.UUID]bool{}}
 }
 
-// apply takes the journal's content at first, and then each commit. It reports whether a topic
-// has come or gone.
+// apply must be called with the journal's whole content first, and then with each commit. It reports whether a topic
+// has been added or removed.
 func (s *topicSet) apply(changes []journal.Change) (changed bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -52,7 +53,7 @@ func (s *topicSet) apply(changes []journal.Change) (changed bool) {
 func entryID(c journal.Change) uuid.UUID {
 	var entry metastore.TopicEntry
 	if strings.HasPrefix(c.Key, metastore.KeyTopic) {
-		_ = json.Unmarshal(c.Value, &entry) // a deletion or a marker has no id
+		_ = json.Unmarshal(c.Value, &entry) // after a deletion, or for a value that is no entry, the ID stays nil
 	}
 	return entry.ID
 }
@@ -86,7 +87,8 @@ func (s *topicSet) exists(id uuid.UUID) bool {
 	return s.entries[id] > 0
 }
 
-// isInherited reports whether clients may have seen a leader epoch of a topic without assignments.
+// isInherited reports whether a topic existed before this controller. Clients may have seen leader epochs of such a
+// topic even if it has no assignments, because a gateway without scale-out stores none.
 func (s *topicSet) isInherited(id uuid.UUID) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()

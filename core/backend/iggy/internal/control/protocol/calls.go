@@ -1,5 +1,5 @@
-// Package protocol holds what the controller and the members share: their calls, and the
-// records in the journal. Package control describes the protocol.
+// Package protocol holds what the controller and the members share: their calls, and their records in the journal.
+// Package control describes the protocol, and defines its terms.
 package protocol
 
 import (
@@ -16,17 +16,19 @@ import (
 	"github.com/iggykafka/gateway/internal/scaleout/peer"
 )
 
-// These calls are ordered: the controller refuses one that a later one has overtaken.
+// These calls are ordered: they carry Header.Sequence, and the controller refuses one if it has already accepted a
+// later one from the same member. Most return the position at which the member's cache will show the change.
 const (
 	// Join stores a member, and grants its first lease.
 	Join peer.Method[JoinRequest, Position] = "control.Join"
-	// Commit changes the journal. Without commits, it only settles the earlier ordered calls.
+	// Commit changes the journal. A call without commits is useful too: once it has succeeded, none of the member's
+	// earlier ordered calls can still take effect.
 	Commit peer.Method[CommitRequest, CommitResponse] = "control.Commit"
-	// Announce lets a member take partitions.
+	// Announce lists a member as a broker, and lets it take partitions.
 	Announce peer.Method[AnnounceRequest, Position] = "control.Announce"
 	// Leave makes the controller move all of a member's partitions.
 	Leave peer.Method[Header, Position] = "control.Leave"
-	// Released frees partitions that their leader has stopped.
+	// Released reports that the caller has stopped serving partitions that it was asked to release, which frees them.
 	Released peer.Method[PartitionsRequest, Position] = "control.Released"
 	// RaiseEpoch begins a new leader epoch with the same leader.
 	RaiseEpoch peer.Method[PartitionsRequest, Position] = "control.RaiseEpoch"
@@ -46,13 +48,13 @@ const (
 	Quit peer.Method[Header, peer.Empty] = "control.Quit"
 )
 
-// Probe is the only call to a member. It fails with ErrNotMember unless the member has the
-// incarnation, and its lease has not ended.
-// A member of release 0.3.0 does not serve it.
+// Probe is the only call from the controller to a member. Its request is the incarnation that the caller expects there.
+// It fails with ErrNotMember if the member is another incarnation, or its lease has ended. A member of release 0.3.0
+// does not serve it.
 const Probe peer.Method[uuid.UUID, peer.Empty] = "member.Probe"
 
-// The controller's refusals. A call that is meant for another controller gets backend.ErrNotController.
-// Gateways recognize an error by its text, which therefore cannot change: ErrBehind means the member's cache.
+// These are the controller's refusals. A call that is meant for another controller gets backend.ErrNotController.
+// Gateways recognize an error by its text, so the texts cannot change. The "mirror" in ErrBehind is the member's cache.
 var (
 	ErrNotMember   = fmt.Errorf("%w: the controller does not list this gateway as a member", backend.ErrUnavailable)
 	ErrAhead       = fmt.Errorf("%w: the journal has lost changes that this gateway has seen", backend.ErrUnavailable)
@@ -65,16 +67,18 @@ var (
 
 // Header begins every request.
 type Header struct {
-	// Controller is the journal.Journal.Holder that the caller has read from its journal, so no
-	// other gateway or deployment at that address accepts the call.
-	Controller  uuid.UUID
+	// Controller is the incarnation that the call is meant for: the journal's holder, as the caller has read it from
+	// Iggy. No other gateway or deployment that listens at the same address accepts the call.
+	Controller uuid.UUID
+	// Node and Incarnation identify the caller.
 	Node        int32
 	Incarnation uuid.UUID
 	// Sequence rises with each ordered call of the incarnation.
 	Sequence uint64
 }
 
-// Position counts the commits that one controller has seen, except those of which members cache nothing.
+// Position counts the commits that one controller has seen, except those that change no key that members cache.
+// Positions of different controllers cannot be compared.
 type Position uint64
 
 // JoinRequest is the request of Join.
@@ -86,7 +90,7 @@ type JoinRequest struct {
 	Grace time.Duration
 	// JournalVersion is Member.JournalVersion.
 	JournalVersion int
-	// Predecessors are those in the caller's process.
+	// Predecessors are the stopped incarnations in the caller's process. The caller may replace one of them at once.
 	Predecessors lease.Predecessors
 }
 
@@ -99,9 +103,9 @@ type RenewRequest struct {
 	Grace time.Duration
 	// JournalVersion is Member.JournalVersion, which a controller of release 0.4.0 does not store.
 	JournalVersion int
-	// Lag is the time since the caller could last read from Iggy, or has waited for a grant if that is longer.
+	// Lag is how long the caller has been unable to read from Iggy, or has waited for a grant if that is longer.
 	Lag time.Duration
-	// Connections are the caller's to Iggy, as the server lists them. Release 0.4.0 sends none.
+	// Connections are the caller's connections to Iggy, as the server lists them. Release 0.4.0 sends none.
 	Connections []string
 }
 
@@ -111,11 +115,12 @@ type AnnounceRequest struct {
 	Endpoints []backend.Endpoint
 }
 
-// PartitionsRequest names assignments of the caller. Those with another term by now are ignored.
+// PartitionsRequest is the request of Released and RaiseEpoch. Terms has the term in which the caller leads each
+// partition. If a partition has another term by now, Released ignores it, and RaiseEpoch fails.
 type PartitionsRequest struct {
 	Header
 	Terms map[backend.Partition]uint32
-	// Above is an epoch that the new ones of RaiseEpoch have to exceed.
+	// Above is a leader epoch that the new epochs must exceed. Only RaiseEpoch uses it.
 	Above int32
 }
 
@@ -139,7 +144,8 @@ type SnapshotRequest struct {
 	// Position is that page's.
 	From     string
 	Position Position
-	// Seen is how far the caller has followed earlier controllers.
+	// Seen is how far the caller's cache has come under earlier controllers. If the journal has lost any of that, the
+	// call fails with ErrAhead.
 	Seen Progress
 }
 
@@ -165,7 +171,8 @@ type FetchResponse struct {
 	Changes  []Change
 }
 
-// Change is a journal.Change for gob, which does not distinguish an empty value from nil.
+// Change is a journal.Change as it is sent in a call. It needs the field Delete, because the encoding, gob, does not
+// distinguish an empty value from nil.
 type Change struct {
 	Key    string
 	Value  []byte
@@ -192,14 +199,14 @@ func Size(changes ...Change) (bytes int) {
 	return bytes
 }
 
-// Apply makes changes in the content that members cache, which keeps their values.
+// Apply applies changes to a cache's content. content keeps the values without copying them.
 func Apply(content *pairs.Map, changes []Change) {
 	for _, c := range changes {
 		content.Set(c.Key, c.Journal().Value)
 	}
 }
 
-// Page returns pairs from a key on until they reach a size, and the key that follows them, if any.
+// Page returns about size bytes of content, starting at the key from. next is the first key left out, or "" at the end.
 func Page(content *pairs.Map, from string, size int) (page []Change, next string) {
 	for key, value := range content.ScanFrom("", from) {
 		if size <= 0 {

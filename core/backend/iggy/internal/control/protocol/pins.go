@@ -11,13 +11,14 @@ import (
 	"github.com/iggykafka/gateway/internal/scaleout/peer"
 )
 
-// The leader that an operator has chosen for a partition is stored under two keys.
+// An operator can choose the leader of a partition. For compatibility with release 0.4.0, that is stored under two
+// keys:
 //
-// The choice is a version byte and a node ID. It lasts until an operator changes or removes it.
+//   - The "choice" is a version byte and a node ID. It lasts until an operator changes or removes it.
+//   - The "pin" is a version byte and the incarnation of that node's member. It counts only while that member exists.
 //
-// The pin is a version byte and the incarnation of that node's member, and ends with the member.
-// Release 0.4.0 reads and writes only pins, and would not start with a pin of a newer version. Where
-// the two differ, the pin is therefore the later one.
+// Release 0.4.0 reads and writes only pins, and would not start if a pin had a newer version. If a pin and a choice
+// name different nodes, that release has changed the pin afterwards, so the pin wins.
 const (
 	choiceVersion = 1
 	pinVersion    = 1

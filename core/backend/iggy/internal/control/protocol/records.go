@@ -16,33 +16,36 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/journal"
 )
 
-// Member is a gateway that may have a lease. It is stored as JSON, under its node id.
+// Member is the journal's record of a gateway that has joined, and so may have a lease. It is stored as JSON, under the
+// gateway's node ID.
 type Member struct {
 	Node        int32     `json:"node"`
 	Incarnation uuid.UUID `json:"incarnation"`
-	// Address is its address for package peer.
+	// Address is where other gateways call the member; see package peer.
 	Address string `json:"address"`
 	// Lease is how long each of its leases lasts.
 	Lease time.Duration `json:"lease_ns"`
-	// Grace is how long it acts after it has last seen that it is not revoked; see package lease.
-	// It is 0 for a member of release 0.3.0, which acts for its whole lease.
+	// Grace is how long the member acts after it has last seen that it is not revoked; see package lease. It is 0 for a
+	// member of release 0.3.0, which acts for its whole lease.
 	Grace time.Duration `json:"grace_ns,omitempty"`
-	// JournalVersion is the latest version of journal records that it reads, or 0 up to release 0.4.0.
+	// JournalVersion is the latest version of journal records that the member can read, or 0 up to release 0.4.0.
 	JournalVersion int `json:"journal_version,omitempty"`
-	// Revoked is true if it gets no further lease, and is removed once its grace has passed.
+	// Revoked is true if the member gets no further lease. It is removed once its grace has passed.
 	Revoked bool `json:"revoked,omitempty"`
-	// Unreachable is true while the controller cannot call it.
-	Unreachable bool               `json:"unreachable,omitempty"`
-	Endpoints   []backend.Endpoint `json:"endpoints,omitempty"`
-	Announced   bool               `json:"announced,omitempty"`
-	Leaving     bool               `json:"leaving,omitempty"`
-	// Promoted is true if it has no other lease than that of the journal.
+	// Unreachable is true while the controller cannot call the member.
+	Unreachable bool `json:"unreachable,omitempty"`
+	// Endpoints are where clients connect. They are set when the member accepts clients, which makes Announced true.
+	Endpoints []backend.Endpoint `json:"endpoints,omitempty"`
+	Announced bool               `json:"announced,omitempty"`
+	// Leaving is true once the member has asked to hand over its partitions.
+	Leaving bool `json:"leaving,omitempty"`
+	// Promoted is true for the controller's own member, whose only lease is that of the journal.
 	Promoted bool `json:"promoted,omitempty"`
-	// Ready is true if it runs the coordinators.
+	// Ready is true once the promoted member runs the group and transaction coordinators.
 	Ready bool `json:"ready,omitempty"`
 }
 
-// Eligible reports whether the member takes partitions.
+// Eligible reports whether the member may be given partitions.
 func (m Member) Eligible() bool { return m.Announced && !m.Leaving && !m.Revoked && !m.Unreachable }
 
 // UnreachableError tells an operator what Unreachable means.
@@ -72,13 +75,13 @@ func decodeMember(key string, value []byte) (m Member, ok bool) {
 // Node (4), Incarnation (16), Term (4) and Epoch (4), big-endian.
 type Assignment struct {
 	Node int32
-	// Incarnation is the leader. The partition is free if that is no member, or is uuid.Nil.
+	// Incarnation is the leader. The partition is free if this is uuid.Nil, or is no longer a member.
 	Incarnation uuid.UUID
 	// Term orders the partition's writers; see package fence.
 	Term uint32
 	// Epoch is the leader epoch that clients see.
 	Epoch int32
-	// Releasing is true if the leader has to stop the partition. It stays true for the term.
+	// Releasing is true if the leader has been asked to stop serving the partition. The request is never withdrawn.
 	Releasing bool
 }
 
@@ -109,8 +112,8 @@ func decodeAssignment(b []byte) (Assignment, bool) {
 	return Assignment{int32(node), uuid.UUID(b[6:22]), binary.BigEndian.Uint32(b[22:]), int32(epoch), b[1] == 1}, true
 }
 
-// Check returns an error if a value is in a newer format, or is a corrupt member or assignment.
-// The functions that read those assume that they have been checked.
+// Check returns an error if a value is in a newer format, or is a corrupt member or assignment. ReadMembers and the
+// other readers skip corrupt values without an error, so all values must have passed Check first.
 func Check(key string, value []byte) error {
 	if err := metastore.CheckFormat(key, value); err != nil {
 		return err
@@ -201,8 +204,9 @@ func ReadTerm(view journal.View) (uint32, error) {
 	return uint32(term), nil
 }
 
-// Progress tells whether a journal has lost its end. Term rises with each assignment and each
-// request to release one, and Revision with each change that a member makes.
+// Progress is how far a journal, or a member's cache of it, has come. If a cache is ahead of a new controller's
+// journal, that journal has lost its last records. Term rises with each assignment and each request to release one.
+// Revision rises with each change that a member makes.
 type Progress struct {
 	Term     uint32
 	Revision int64
