@@ -17,8 +17,15 @@ import (
 	"github.com/iggykafka/gateway/core/topicconfig"
 )
 
-// createLocked creates a topic once the change has begun. It stores the overrides first, so that the topic
-// has them even if the gateway crashes.
+// This file changes topics on behalf of Kafka clients: it creates, deletes, grows and reconfigures them. Each change
+// touches both Iggy and the journal, which cannot be changed atomically together. So each method says which of them it
+// changes first, and why.
+
+// createLocked creates a topic. Its caller has taken the locks with beginCreation.
+//
+// It first stores the overrides in the journal as pending, so that the topic gets them even if the gateway crashes. It
+// then creates the topic in Iggy. The refresh that follows finds the topic, and gives it its ID and the pending
+// overrides; see adoptPending.
 func (c *Catalog) createLocked(ctx context.Context, n backend.NewTopic) (backend.Topic, error) {
 	none := backend.Topic{}
 	at := c.deps.Names.Locate(n.Name)
@@ -51,7 +58,7 @@ func (c *Catalog) createLocked(ctx context.Context, n backend.NewTopic) (backend
 	err = c.prepare(n.Name, nil, func() error { return c.create(ctx, at, settings) })
 	if err != nil {
 		if !errors.Is(err, backend.ErrOutcomeUnknown) {
-			_ = c.deps.Meta.Set(ctx, pending.Key, nil) // otherwise the next start removes it
+			_ = c.deps.Meta.Set(ctx, pending.Key, nil) // if this fails, the next start removes the key
 		}
 		return none, c.changeError(n.Name, err)
 	}
@@ -84,7 +91,7 @@ func (c *Catalog) checkNew(n backend.NewTopic, stream string) error {
 	if err := checkRewritePartitions(n.Overrides, n.Partitions); err != nil {
 		return err
 	}
-	if c.deps.Guard.Failed() { // a partly written entry in its state log keeps the server from starting
+	if c.deps.Guard.Failed() { // a further change could leave a partial entry in the server's state log, which keeps it from starting
 		return diskguard.ErrUnsaved
 	}
 	if count, limit := c.cache.count(stream), c.caps.MaxTopics; limit > 0 && count >= limit {
@@ -98,7 +105,9 @@ func (c *Catalog) checkNew(n backend.NewTopic, stream string) error {
 func (c *Catalog) settingsOf(n backend.NewTopic) driver.TopicSettings {
 	config := c.deps.Configs.Resolve(n.Overrides)
 	settings := driver.TopicSettings{Partitions: uint32(n.Partitions), Retention: retentionOf(config, n.Partitions), Durability: c.deps.Durability}
-	settings.SyncOffsets = true // for the pin, which any topic may need later
+	// Any topic may later need a pin, the consumer offset that limits deletions of segments. It must survive a power
+	// failure.
+	settings.SyncOffsets = true
 	if config.Flushes() {
 		settings.Durability = driver.DurabilitySynced
 	}
@@ -108,13 +117,15 @@ func (c *Catalog) settingsOf(n backend.NewTopic) driver.TopicSettings {
 		settings.SegmentSize = uint64(config.SegmentBytes)
 	} else if (config.Compact || config.MirrorSource != "") && settings.MaxSize == driver.Unlimited {
 		settings.SegmentSize = uint64(min(config.SegmentBytes, compactedSegmentSize))
-	} else { // the default only lowers the size, because a small retention.bytes needs smaller segments still
+		// The default segment.bytes is only an upper limit, because a small retention.bytes needs smaller segments.
+	} else {
 		settings.MaxSegmentSize = uint64(config.SegmentBytes)
 	}
 	return settings
 }
 
-// create creates the topic in Iggy, and finds out the outcome of an unanswered request.
+// create creates the topic in Iggy. If the request gets no response, create waits until it can no longer take effect,
+// and then checks whether the topic exists.
 func (c *Catalog) create(ctx context.Context, at driver.Topic, settings driver.TopicSettings) error {
 	server := c.deps.Server
 	err := server.CreateTopic(ctx, at, settings)
@@ -162,9 +173,11 @@ func (c *Catalog) changeError(topic string, err error) error {
 	return err
 }
 
-// DeleteTopic implements backend.Topics. It deletes the topic in Iggy first. If the gateway
-// then crashes, the next start removes the topic's journal keys. It waits for sends in
-// flight before it takes the locks, so that other topic changes do not wait for them.
+// DeleteTopic implements backend.Topics. It deletes the topic in Iggy first. If the gateway then crashes, the next
+// start removes the topic's journal keys.
+//
+// It waits for the topic's sends in flight before it takes the locks, so that changes of other topics need not wait for
+// those sends too.
 func (c *Catalog) DeleteTopic(ctx context.Context, id uuid.UUID) error {
 	before, err := c.lookup(ctx, id)
 	if err != nil {
@@ -180,12 +193,13 @@ func (c *Catalog) DeleteTopic(ctx context.Context, id uuid.UUID) error {
 		return err
 	}
 	defer end()
+	// Quiesce has not stopped the sends to partitions that were added after it.
 	if t.Info.Partitions != before.Info.Partitions {
 		return fmt.Errorf("%w: partitions were just added to topic %s", backend.ErrUnavailable, t.Info.Name)
 	}
 	c.changeEntryOf(id, func(e *entry) { e.deleting = true })
 	defer c.changeEntryOf(id, func(e *entry) { e.deleting = false })
-	confirmed := false
+	confirmed := false // Iggy has acknowledged the deletion
 	err = c.unlocked(func() error {
 		err := c.deps.Server.DeleteTopic(ctx, t.At)
 		confirmed = err == nil
@@ -212,8 +226,9 @@ func (c *Catalog) DeleteTopic(ctx context.Context, id uuid.UUID) error {
 	return nil
 }
 
-// finishDeletion removes the bases and the journal keys of a topic, if it is proved to be deleted; admin
-// is held. The bases take requests for each partition, so they are not left to a refresh.
+// finishDeletion removes the bases and the journal keys of a topic, if its deletion is proven; admin is held. Deleting
+// the bases takes requests for each partition. So it happens here, with admin released, and not in a refresh, which
+// would block all lookups of unknown topics meanwhile.
 func (c *Catalog) finishDeletion(ctx context.Context, t *Topic) error {
 	var latest entry
 	c.changeEntryOf(t.Info.ID, func(e *entry) { latest = *e })
@@ -227,8 +242,8 @@ func (c *Catalog) finishDeletion(ctx context.Context, t *Topic) error {
 	return c.removeDeleted(ctx)
 }
 
-// GrowTopic implements backend.Topics. It raises the size limit first, because a topic
-// that briefly keeps too much loses nothing.
+// GrowTopic implements backend.Topics. Iggy's size limit is for the whole topic, so it has to grow with the number of
+// partitions. GrowTopic raises it before it adds them, because a topic that briefly keeps too much loses nothing.
 func (c *Catalog) GrowTopic(ctx context.Context, id uuid.UUID, total int32) (err error) {
 	t, end, err := c.beginChangeOf(ctx, id, changesPartitions)
 	if err != nil {
@@ -261,7 +276,8 @@ func (c *Catalog) GrowTopic(ctx context.Context, id uuid.UUID, total int32) (err
 	return err
 }
 
-// AlterTopic implements backend.Topics. It changes Iggy first, because Iggy may reject the change.
+// AlterTopic implements backend.Topics. It changes the retention in Iggy before it stores the overrides in the journal,
+// because Iggy may reject the change.
 func (c *Catalog) AlterTopic(ctx context.Context, id uuid.UUID, change func(map[string]string) (map[string]string, error)) (err error) {
 	t, end, err := c.beginChangeOf(ctx, id, changesConfigs)
 	if err != nil {
@@ -318,7 +334,7 @@ func (c *Catalog) AlterTopic(ctx context.Context, id uuid.UUID, change func(map[
 	return err
 }
 
-// reread returns a topic after a change; admin is held.
+// reread refreshes the catalog after a change, and returns the changed topic; admin is held.
 func (c *Catalog) reread(ctx context.Context, id uuid.UUID) (*Topic, error) {
 	if err := c.refreshLocked(ctx); err != nil {
 		return nil, fmt.Errorf("%w: %w", backend.ErrOutcomeUnknown, err)

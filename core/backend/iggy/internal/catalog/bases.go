@@ -17,17 +17,21 @@ import (
 	"github.com/iggykafka/gateway/core/topicconfig"
 )
 
-// Each rewritten topic has a stream for its bases. Permissions on the topic's own stream do not extend
-// to it, and its name follows from Iggy's identity of the topic, so it is found after a rename and without
-// the journal. The name also has the topic's format, which a log without messages does not show.
-// Only the catalog creates and deletes it: a leader's late request cannot bring it back.
+// A rewrite copies the older records of a compacted partition into another Iggy topic, the partition's base. The bases
+// of one Kafka topic are in a stream of their own, so that permissions on the topic's stream do not extend to them.
+// This file creates and deletes those streams. The partitions' leaders never do, so a late request of a leader cannot
+// bring a deleted stream back.
+//
+// The stream's name is made of the topic's created_at and number, so it can be found after a rename, and without the
+// journal. The name also has the topic's format, which could not be told from a log that has no messages left.
 
 const baseStreamPrefix = "kafka-gateway-bases-"
 
-// IsBaseStream reports whether a stream has such a name.
+// IsBaseStream reports whether name is that of a stream of bases.
 func IsBaseStream(name string) bool { return strings.HasPrefix(name, baseStreamPrefix) }
 
-// BaseStreamOf returns the name for a topic's created_at, its number in its stream, and its topicconfig.Format.
+// BaseStreamOf returns the name of a topic's stream of bases, given the topic's created_at, its number in its stream,
+// and its topicconfig.Format.
 func BaseStreamOf(created uint64, number uint32, format string) string {
 	return fmt.Sprintf("%s%d-%d-%s", baseStreamPrefix, created, number, cmp.Or(format, topicconfig.FormatRecord))
 }
@@ -37,19 +41,20 @@ func (t *Topic) BaseStream() string {
 	return BaseStreamOf(t.created, t.Slot.Number, topicconfig.FormatOf(t.Info.Overrides))
 }
 
-// hasBaseStream reports whether a topic of a survey has the stream for a format.
+// hasBaseStream reports whether Iggy has a stream of bases for a listed topic, with the given format in its name.
 func (c *Catalog) hasBaseStream(s *survey, l Listing, format string) (bool, error) {
 	if c.caps.Segments == nil {
 		return false, nil
 	}
 	names, err := s.streams()
-	if driver.Code(err) == ierror.UnauthorizedCode { // such a user cannot have created one
+	if driver.Code(err) == ierror.UnauthorizedCode { // a user who may not list streams cannot have created one
 		return false, nil
 	}
 	return slices.Contains(names, BaseStreamOf(l.created, l.Slot.Number, format)), err
 }
 
-// createBaseStreams creates the streams that are missing; admin is held. The next review tries again.
+// createBaseStreams creates the stream of bases for each rewritten topic that lacks one; admin is held. It only logs a
+// failure, and the next review tries again.
 func (c *Catalog) createBaseStreams(ctx context.Context) {
 	existing := sync.OnceValues(func() ([]string, error) { return c.deps.Server.StreamNames(ctx) })
 	granted := sync.OnceValues(func() (map[uint32]string, error) { return GrantedStreams(ctx, c.deps.Server) })
@@ -69,12 +74,15 @@ func (c *Catalog) createBaseStreams(ctx context.Context) {
 	}
 }
 
-// createPrivateStream creates a stream on which no user has permissions of its own. Iggy reuses the number of a
-// deleted stream, and keeps the permissions on it. Such a number goes to an empty stream instead.
-// The stream is encrypted if the one that it is like is.
+// createPrivateStream creates a stream on which no user has been granted permissions. It is encrypted if the stream
+// named like is. granted is GrantedStreams.
+//
+// Iggy stores permissions by stream number, keeps them when the stream is deleted, and gives the number to the next new
+// stream. If the new stream gets such a number, it is deleted again. An empty placeholder stream then takes the number,
+// and the next attempt gets another.
 func (c *Catalog) createPrivateStream(ctx context.Context, name, like string, granted func() (map[uint32]string, error)) error {
 	users, err := granted()
-	if err != nil && driver.Code(err) != ierror.UnauthorizedCode { // doctor asks for read_users
+	if err != nil && driver.Code(err) != ierror.UnauthorizedCode { // go on without the check; doctor asks for read_users
 		return err
 	}
 	for range len(users) + 1 {
@@ -95,7 +103,8 @@ func (c *Catalog) createPrivateStream(ctx context.Context, name, like string, gr
 	return errNoCensus
 }
 
-// encryptLike creates an encrypted stream if another one is encrypted.
+// encryptLike creates the stream name as an encrypted stream if the stream like is encrypted, and otherwise does
+// nothing.
 func (c *Catalog) encryptLike(ctx context.Context, name, like string) error {
 	if c.caps.Encryption == nil {
 		return nil
@@ -106,7 +115,8 @@ func (c *Catalog) encryptLike(ctx context.Context, name, like string) error {
 	return c.caps.Encryption.EnsureEncryptedStream(ctx, name)
 }
 
-// GrantedStreams returns a user for each stream number on which any has permissions. It needs read_users.
+// GrantedStreams returns the stream numbers on which any user has permissions, each with the name of one such user. It
+// needs the permission read_users.
 func GrantedStreams(ctx context.Context, server driver.Users) (map[uint32]string, error) {
 	names, err := server.UserNames(ctx)
 	if err != nil {
@@ -127,9 +137,11 @@ func GrantedStreams(ctx context.Context, server driver.Users) (map[uint32]string
 	return granted, nil
 }
 
-// deleteBases deletes the stream of a deleted topic, before the journal forgets the topic.
+// deleteBases deletes the stream of bases of a deleted topic. It must run before the topic's state is removed, because
+// it needs that to find the stream. It leaves the bases of a discarded topic, which may still exist.
 func (c *Catalog) deleteBases(ctx context.Context, slot metastore.Slot, e entry) error {
-	overrides, _ := c.deps.Meta.Overrides(metastore.TopicKey(metastore.KeyConfigs, e.ID)) // doctor names what is left
+	// If the overrides cannot be read, the stream stays, and doctor reports it.
+	overrides, _ := c.deps.Meta.Overrides(metastore.TopicKey(metastore.KeyConfigs, e.ID))
 	if e.discarded || !topicconfig.Rewrites(overrides) {
 		return nil
 	}
@@ -145,8 +157,9 @@ func (c *Catalog) deleteBases(ctx context.Context, slot metastore.Slot, e entry)
 	return nil
 }
 
-// recoverRewrites turns rewriting on again for the topics that are about to be served and have bases, if the
-// journal has lost that config; admin is held.
+// recoverRewrites repairs the overrides after a loss of the journal; admin is held. If a topic that is about to be
+// served has a stream of bases, but its overrides do not say that it is rewritten, it turns rewriting on again. The
+// topic would otherwise be served without its older records.
 func (c *Catalog) recoverRewrites(ctx context.Context, s *survey) error {
 	for _, f := range s.found {
 		id := c.entries[f.Slot].ID

@@ -13,36 +13,39 @@ import (
 	"github.com/iggykafka/gateway/core/topicname"
 )
 
-// cache holds the result of the last refresh, and the refresh that is in flight.
+// cache holds the topics as of the last refresh. It also tracks the refresh in flight, so that concurrent lookups share
+// it. It is safe for concurrent use.
 type cache struct {
 	mu     sync.RWMutex
 	names  map[string]*Topic
 	ids    map[uuid.UUID]*Topic
-	sorted []*Topic // nil after a change
+	sorted []*Topic // the topics by name; nil after a change, until all sorts them again
 	// counts has the number of topics in each stream, including hidden ones.
 	counts map[string]int
 	// refreshed is when the last successful refresh began.
 	refreshed time.Time
-	// invalidated has the topics that need a refresh, and since when.
+	// invalidated has the topics whose lookups must wait for a refresh, each with the time from which that must begin.
 	invalidated map[uuid.UUID]time.Time
 
-	running *refresh
-	last    *refresh // the last one that finished
+	running *refresh // the refresh in flight, or nil
+	last    *refresh // the last refresh that has ended, or nil
 }
 
 // refresh is one attempt to read the topics from the server.
 type refresh struct {
 	began      time.Time
-	generation uint64 // of the driver, when it began
-	follows    error  // of the refresh before it, if that has hung recently
-	done       chan struct{}
+	generation uint64 // the driver's connection generation when the refresh began
+	// follows is the error of the previous refresh, if that one hung and has failed recently. This refresh will then
+	// probably hang too; see Reader.failsFast.
+	follows error
+	done    chan struct{}
 	// These are valid once done is closed.
 	ended time.Time
 	err   error
 }
 
-// stillFails reports whether another attempt would probably fail like this one. That is not
-// so after missAge, or once there is a new connection.
+// stillFails reports whether r has failed, and another refresh would probably fail in the same way. That is assumed for
+// missAge, unless the driver has a new connection. r may be nil.
 func (r *refresh) stillFails(generation uint64) bool {
 	return r != nil && r.err != nil && r.generation == generation && time.Since(r.ended) < missAge
 }
@@ -69,6 +72,7 @@ func (c *cache) get(id uuid.UUID) *Topic {
 	return c.ids[id]
 }
 
+// byID returns a topic or nil, the time at which it was invalidated or zero, and the age of the cache.
 func (c *cache) byID(id uuid.UUID) (t *Topic, invalidated time.Time, age time.Duration) {
 	c.mu.RLock()
 	defer c.mu.RUnlock()
@@ -118,8 +122,9 @@ func (c *cache) invalidate(id uuid.UUID) {
 	c.invalidated[id] = time.Now()
 }
 
-// join returns the refresh to wait for, which it starts if none is running. It returns nil
-// and the result if a refresh that began at notBefore or later has succeeded or has just failed.
+// join is for a caller that needs a refresh that began at notBefore or later. If such a refresh has succeeded, or has
+// just failed, join returns nil and its error. Otherwise it returns the refresh to wait for, which it starts with start
+// if none is running. A running refresh may have begun too early, so the caller has to check that afterwards.
 func (c *cache) join(notBefore time.Time, generation uint64, start func(*refresh) bool) (*refresh, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -142,6 +147,7 @@ func (c *cache) join(notBefore time.Time, generation uint64, start func(*refresh
 	return r, nil
 }
 
+// finish records the result of a refresh, and wakes those who wait for it.
 func (c *cache) finish(r *refresh, err error) {
 	c.mu.Lock()
 	c.running, c.last = nil, r
@@ -150,7 +156,7 @@ func (c *cache) finish(r *refresh, err error) {
 	close(r.done)
 }
 
-// apply publishes changed topics. Calls must not overlap.
+// apply adds, replaces and removes topics. Calls must not overlap.
 func (c *cache) apply(changes Changes) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -169,7 +175,8 @@ func (c *cache) apply(changes Changes) {
 	}
 }
 
-// confirm records that the topics were current at the given time.
+// confirm records that the cache has the result of a refresh that began at the given time. That satisfies the
+// invalidations up to then.
 func (c *cache) confirm(began time.Time, counts map[string]int) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

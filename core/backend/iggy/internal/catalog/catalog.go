@@ -36,19 +36,19 @@ type Deps struct {
 	Durability driver.Durability
 	// BatchByDefault gives topicconfig.FormatBatch to new topics that name no format.
 	BatchByDefault bool
-	// Rewriting says whether new topics that are compacted and have the batch format are rewritten.
+	// Rewriting says whether new compacted topics in the batch format are rewritten by default.
 	Rewriting Rewriting
-	// NewEpoch, if set, returns a writer epoch above all earlier ones. It fences a new topic against
-	// the late writes of deleted ones.
+	// NewEpoch, if set, returns a writer epoch above all earlier ones. A new topic gets a fence of that epoch, which
+	// hides late writes to a deleted topic of the same name.
 	NewEpoch func(context.Context) (fence.Epoch, error)
 	// Connections is how many connections Server may open.
 	Connections int
 }
 
-// Partitions is the owner of the topics' partitions.
+// Partitions is what the catalog tells about changed topics: the code that serves their partitions or, in a controller,
+// a Publisher.
 type Partitions interface {
-	// Update receives the topics that have changed, just before the catalog publishes them.
-	// Calls do not overlap.
+	// Update receives the topics that have changed, just before lookups begin to see them. Calls do not overlap.
 	Update(Changes)
 	// Quiesce returns when no send to the topic is in flight, and blocks new ones until
 	// release is called.
@@ -61,8 +61,8 @@ type Topic struct {
 	Listing
 	// Managed is true if the gateway applies the topic's cleanup.policy.
 	Managed bool
-	// Deleting is true in a Subscriber while the controller tries to delete the topic. Its name may
-	// mean another topic at any moment, so nothing may be sent to it or read from it.
+	// Deleting is set only by a Subscriber, while the controller tries to delete the topic. The name may refer to
+	// another topic at any moment then, so nothing may be sent to it or read from it.
 	Deleting bool
 	// New is true if this catalog has just created the topic, and has then found it empty.
 	New    bool
@@ -70,21 +70,21 @@ type Topic struct {
 	totals *latestTotals
 }
 
-// Changes has the topics that a change concerns, with nil for those that do not exist.
+// Changes has the topics that have changed, by ID. The value is nil for a topic that is no longer served.
 type Changes map[uuid.UUID]*Topic
 
-// Listing is what the server's list of topics says about one of them.
+// Listing is what the server's list of topics says about one topic.
 type Listing struct {
 	At   driver.Topic
 	Slot metastore.Slot
-	// Retention is what the server applies.
+	// Retention is the retention that the server itself applies.
 	Retention  driver.Retention
 	Durability driver.Durability
 
-	name        string // in Kafka
-	created     uint64 // µs
+	name        string // the Kafka name
+	created     uint64 // created_at, in µs
 	partitions  int32
-	minSize     uint64
+	minSize     uint64 // the smallest size limit that the server accepts for the topic
 	segmentSize uint64
 	replicas    int16
 }
@@ -98,25 +98,26 @@ type Catalog struct {
 	deps       Deps
 	partitions Partitions
 
-	// locks.go explains the three locks.
+	// names, permits and admin are the three locks that locks.go explains.
 	names   nameLocks
 	permits *semaphore.Weighted
 	// admin is held during a refresh and the short steps of a topic change, and guards the fields below.
 	admin   *semaphore.Weighted
-	entries map[metastore.Slot]entry
-	hidden  map[driver.Topic]error // why Kafka clients do not see these topics
-	// unfinished has the topics whose new partitions are not ready, by name, as they were before.
-	// A topic that is being created has nil.
+	entries map[metastore.Slot]entry // the journal's topic entries
+	hidden  map[driver.Topic]error   // the hidden topics of the last refresh, and why they are hidden
+	// unfinished has the topics to which Iggy is adding partitions, by Kafka name. The value is the topic as it was
+	// before, or nil if the topic is being created. Refreshes report that value until the partitions are ready.
 	unfinished map[string]*Topic
-	// outdated is true if a change may have reached Iggy since the last refresh.
+	// outdated is true if a change may have reached Iggy since the last refresh. The next change then refreshes first.
 	outdated bool
 	// created is the topic that CreateTopic has just created, during the refresh that follows.
 	created driver.Topic
 	// createdWith holds the configs that were declared for that topic; see declared.go.
 	createdWith map[string]string
-	// sampled has the results of HoldsBatches until a refresh stores them, which can take several attempts.
+	// sampled says, for topics of unknown format, whether they hold batches; see recoverFormat. It is kept until a
+	// refresh succeeds, so that failing refreshes do not read the same messages again.
 	sampled map[uuid.UUID]bool
-	// reviewAt is when review is due.
+	// reviewAt is when the next review is due. The zero value makes it due at the next refresh.
 	reviewAt time.Time
 }
 
@@ -136,9 +137,9 @@ func New(deps Deps) *Catalog {
 	return c
 }
 
-// Load reads the topics for the first time, and removes what deleted topics have left in
-// the journal. It returns the ids of all topics that the journal knows, including those whose
-// state is only kept. It can be repeated after an error.
+// Load reads the topics for the first time, and removes what deleted topics have left in the journal. It returns the
+// IDs of all topics that have an entry, including those whose state is only kept. It takes no lock, so nothing else may
+// use the catalog until it has succeeded. It can be repeated after an error.
 func (c *Catalog) Load(ctx context.Context, partitions Partitions) ([]uuid.UUID, error) {
 	entries, err := readEntries(c.deps.Meta)
 	if err != nil {

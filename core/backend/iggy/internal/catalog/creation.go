@@ -1,3 +1,6 @@
+// This file runs the creation of a topic in the background, because Iggy can take longer for it than a client waits.
+// createLocked in admin.go has the steps.
+
 package catalog
 
 import (
@@ -19,12 +22,13 @@ const (
 	errInterrupted   driver.Reason = "its creation in Iggy was interrupted; the gateway's log has the cause"
 )
 
-// outageSeconds is how long a creation that no request waits for may hold its locks while the server does not respond.
+// outageSeconds limits a creation whose request has ended. It is canceled when the server has been down for this long,
+// so that it does not hold its locks throughout an outage.
 const outageSeconds = 5
 
-// CreateTopic implements backend.Topics. Once a creation has begun, it outlasts ctx, because a client with a
-// short timeout would otherwise never get its topic. A retry waits for the name's lock, and so for that creation. As
-// in Kafka, it then finds that the topic exists.
+// CreateTopic implements backend.Topics. Once a creation has begun, it continues after ctx has ended, because a client
+// with a short timeout would otherwise never get its topic. The client's retry waits for the lock on the topic's name,
+// and so for the first creation. As in Kafka, it then finds that the topic exists.
 func (c *Catalog) CreateTopic(ctx context.Context, n backend.NewTopic) (backend.Topic, error) {
 	if n.Partitions < 1 {
 		return backend.Topic{}, backend.ErrPartitionCount
@@ -62,8 +66,8 @@ func (c *Catalog) CreateTopic(ctx context.Context, n backend.NewTopic) (backend.
 	}
 }
 
-// beginCreation is beginChange for a new topic. Many applications create their topics at every start,
-// so it reports an existing one without waiting for a permit.
+// beginCreation takes the locks for a new topic; see beginChange. Many applications try to create their topics at every
+// start. So if the topic exists, it reports that without waiting for a permit, which slow creations may hold.
 func (c *Catalog) beginCreation(ctx context.Context, name string) (end func(), _ error) {
 	if c.cache.byName(name) != nil {
 		endCheck, err := c.beginChangeNamed(ctx, name, 0)
@@ -91,7 +95,8 @@ func (c *Catalog) awaitOutage(ctx context.Context) {
 	})
 }
 
-// explainCreation logs an error whose Kafka code only tells the client to retry, and makes sure that it has a reason.
+// explainCreation handles the errors of a creation for which Kafka's error code only tells the client to retry. It logs
+// them, and adds a driver.Reason for the client if they have none. It returns other errors unchanged.
 func (c *Catalog) explainCreation(topic string, err error) error {
 	if !errors.Is(err, backend.ErrUnavailable) && !errors.Is(err, backend.ErrOutcomeUnknown) && !errors.Is(err, context.Canceled) {
 		return err

@@ -6,20 +6,23 @@ import (
 	"github.com/iggykafka/gateway/core/topicconfig"
 )
 
-// A topic can have topicconfig.Format and topicconfig.Rewrite although no client has asked for them:
-// they have defaults that apply only at creation, and they cannot be removed. Tools that compare a topic
-// with its declaration need to know, so the journal also stores which of the two a client has declared.
-// That affects only the source that DescribeConfigs reports. If it is missing, as after a crash during
-// the creation, setting the config again restores it.
+// A topic can have the overrides topicconfig.Format and topicconfig.Rewrite although no client has asked for them:
+// their defaults are fixed on the topic when it is created, and they cannot be removed. A tool such as Terraform, which
+// compares a topic with its declaration, would report that as drift.
+//
+// So the journal also stores which of the two a client has "declared", by setting it. That affects only the source that
+// DescribeConfigs reports. If the record is missing, as after a crash during the creation, setting the config again
+// restores it.
 
-// declaredIn returns those of the two configs that a client's overrides have.
+// declaredIn returns the part of a client's overrides that sets topicconfig.Format or topicconfig.Rewrite.
 func declaredIn(overrides map[string]string) map[string]string {
 	declared := maps.Clone(overrides)
 	maps.DeleteFunc(declared, func(name, _ string) bool { return !topicconfig.IggyOnly(name) })
 	return declared
 }
 
-// undeclared returns the backend.Topic.Undeclared of a topic.
+// undeclared returns the names of those two configs that a topic has, but that no client has declared. It is the
+// topic's backend.Topic.Undeclared.
 func undeclared(overrides, declared map[string]string) (names []string) {
 	if overrides[topicconfig.Format] != "" && declared[topicconfig.Format] == "" {
 		names = append(names, topicconfig.Format)

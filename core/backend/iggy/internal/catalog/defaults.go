@@ -11,8 +11,9 @@ import (
 	"github.com/iggykafka/gateway/core/topicconfig"
 )
 
-// loadDefaults applies the topic defaults in the journal; admin is held. Every refresh begins
-// with it, which covers the start and a change whose outcome was unknown.
+// loadDefaults applies the topic defaults that the journal has; admin is held. If they have changed, it marks all
+// topics as altered, so that their configs are resolved again. Every refresh calls it first, which also covers the
+// start, and a change of the defaults whose outcome was unknown.
 func (c *Catalog) loadDefaults() error {
 	value, _ := c.deps.Meta.Entry(topicdefaults.Kind, topicdefaults.Name)
 	changed, err := topicdefaults.Load(c.deps.Configs, value)
@@ -26,9 +27,11 @@ func (c *Catalog) loadDefaults() error {
 
 // AlterTopicDefaults implements backend.TopicDefaults.
 //
-// A topic that is not managed keeps the retention that it has in Iggy, which then shows as an
-// override. The others are changed in Iggy first. If the outcome is unknown, some may show
-// their new retention as an override, and repeating the request completes the change.
+// New defaults can change the retention of the managed topics. That is updated in Iggy first, and the defaults are
+// stored afterwards. If the outcome is unknown, some topics may show their new retention as an override, and repeating
+// the request completes the change.
+//
+// A topic that is not managed keeps the retention that it has in Iggy, which then shows as an override.
 func (c *Catalog) AlterTopicDefaults(ctx context.Context, change func(topicconfig.Defaults) (topicconfig.Defaults, error)) (err error) {
 	end, err := c.beginChange(ctx, permitsFor(c.caps))
 	if err != nil {

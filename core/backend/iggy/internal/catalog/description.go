@@ -15,8 +15,8 @@ import (
 	"github.com/iggykafka/gateway/internal/storage/format"
 )
 
-// description is the stored form of a Topic. It is one value, so that no gateway combines a new
-// cleanup.policy with an old retention.
+// description is the form in which the controller's Publisher stores a Topic in the journal, for the Subscribers of all
+// gateways. It is a single value, so that no gateway combines a new cleanup.policy with an old retention.
 type description struct {
 	Name       string            `json:"name"`
 	Partitions int32             `json:"partitions"`
@@ -25,12 +25,14 @@ type description struct {
 	Managed    bool              `json:"managed,omitempty"`
 	Deleting   bool              `json:"deleting,omitempty"`
 
-	// The rest is from Iggy.
-	Stream      string            `json:"stream"`
-	Topic       string            `json:"topic"`
-	Number      uint32            `json:"number"`
-	Created     uint64            `json:"created,omitempty"`    // that of driver.Topic
-	CreatedAt   uint64            `json:"created_at,omitempty"` // for the name of a rewritten topic's stream
+	// The remaining fields are from the topic's Listing.
+	Stream string `json:"stream"`
+	Topic  string `json:"topic"`
+	Number uint32 `json:"number"`
+	// Created is driver.Topic.Created, which is set only for servers that have driver.Capabilities.Incarnations.
+	Created uint64 `json:"created,omitempty"`
+	// CreatedAt is the topic's created_at on any server. The name of the topic's stream of bases is made from it.
+	CreatedAt   uint64            `json:"created_at,omitempty"`
 	Expiry      iggcon.Duration   `json:"expiry"`
 	MaxSize     uint64            `json:"max_size"`
 	SegmentSize uint64            `json:"segment_size,omitempty"`
@@ -66,7 +68,7 @@ func decodeDescription(id uuid.UUID, value []byte, configs Resolver) (*Topic, er
 	}, nil
 }
 
-// descriptions yields the stored descriptions as they were at one moment.
+// descriptions yields the encoded descriptions by topic ID, from one consistent scan of the journal.
 func descriptions(view journal.View) iter.Seq2[uuid.UUID, []byte] {
 	return func(yield func(uuid.UUID, []byte) bool) {
 		for key, value := range view.Scan(metastore.KeyDescription) {

@@ -16,13 +16,14 @@ import (
 	"github.com/iggykafka/gateway/core/topicconfig"
 )
 
-// A topic's format is stored under its id, in the commit that first stores its entry, and nothing
-// changes it afterwards. No gateway serves the topic before that commit, so all agree on the format
-// of every message. A topic without a stored format has topicconfig.FormatRecord.
+// This file decides whether a topic has the record format or the batch format. All gateways must agree on that for
+// every message. So the format is stored under the topic's ID in the commit that first stores its entry, no gateway
+// serves the topic before that commit, and nothing changes the format afterwards. A topic without a stored format has
+// topicconfig.FormatRecord.
 //
-// Until then, the format waits among the topic's pending configs. The commit that stores those
-// also raises the journal's version, before the topic exists in Iggy. Releases that do not know the
-// batch format stop when they read it, whether they are starting, standing by or active.
+// While the gateway creates a topic, the format is among the topic's pending overrides. For the batch format, the
+// commit that stores those also raises the journal's version, before the topic exists in Iggy. Releases that do not
+// know the batch format stop when they read that version, whether they are starting, standing by or active.
 
 // NewTopicFormat implements backend.TopicFormats.
 func (c *Catalog) NewTopicFormat(overrides map[string]string) (string, error) {
@@ -46,9 +47,12 @@ func (c *Catalog) NewTopicFormat(overrides map[string]string) (string, error) {
 	return topicconfig.FormatBatch, nil
 }
 
-// recoverFormat returns the changes that store the format of a new topic that CreateTopic has not
-// announced. It is usually a native client's, but the journal that had its format may also be lost,
-// or belong to another deployment. An error means that the topic cannot be served now.
+// recoverFormat finds the format of a topic that has neither an entry nor pending overrides. Usually a native client
+// has created it, and it has the record format. But a gateway may have created it in the batch format, with a journal
+// that is lost or belongs to another deployment. A stream of bases or a sample of the messages shows that.
+//
+// It returns the changes that store the batch format, or none for the record format. An error means that the topic
+// cannot be served now.
 func (c *Catalog) recoverFormat(ctx context.Context, s *survey, l Listing, id uuid.UUID) ([]journal.Change, error) {
 	if _, done := c.sampled[id]; !done {
 		batches, err := c.hasBaseStream(s, l, topicconfig.FormatBatch)
@@ -69,7 +73,8 @@ func (c *Catalog) recoverFormat(ctx context.Context, s *survey, l Listing, id uu
 	return append(c.deps.Meta.RaiseVersion(topicconfig.WithFormat(nil, topicconfig.FormatBatch)), metastore.SetFormat(id, topicconfig.FormatBatch)), nil
 }
 
-// finishSampling names the topics whose format a refresh has recovered, before they are published.
+// finishSampling logs the topics that recoverFormat has found to have the batch format, and forgets the samples. A
+// refresh calls it just before it serves the topics.
 func (c *Catalog) finishSampling(topics []*Topic) {
 	var names []string
 	for _, t := range topics {
@@ -89,8 +94,8 @@ func (c *Catalog) checkBatchFormat() error {
 	return cmp.Or(CheckBatchServer(c.caps), c.checkMembers(journal.BatchVersion, "the batch format"))
 }
 
-// checkMembers returns an error if an active gateway cannot read the journal version of a feature.
-// Standbys write nothing, so their releases are unknown.
+// checkMembers returns an error if another active gateway cannot read the journal version that a feature needs. It
+// cannot check standbys, which write nothing to the journal.
 func (c *Catalog) checkMembers(version int, feature string) error {
 	for _, m := range protocol.ReadMembers(c.deps.Meta) {
 		if !m.Promoted && m.JournalVersion < version {

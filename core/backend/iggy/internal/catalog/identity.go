@@ -17,18 +17,22 @@ import (
 	"github.com/iggykafka/gateway/core/topicconfig"
 )
 
-// Iggy reuses names and numbers, and a native client can change any name. A topic is therefore
-// identified by its number in its stream together with its created_at, in µs. It gets its id when it
-// is first seen, and its entry in the journal carries that id to wherever the topic appears later.
+// This file gives each Iggy topic its Kafka topic ID. Neither the name nor the number identifies a topic: Iggy reuses
+// both after a deletion, and a native client can rename any topic or stream. So a topic is identified by its number
+// together with its created_at, in µs. It gets its ID when it is first seen. If it later appears under another name or
+// in a renamed stream, its entry moves there and keeps the ID.
 //
-// Some servers keep one created_at in memory and write another, later by as long as the creation
-// took, to the log that they restart from. A topic whose time may have drifted in that way needs
-// further evidence. Without enough, Kafka clients do not get it: with the wrong state or with none,
-// they would see aborted records or skip others.
+// On some servers, created_at "drifts" once. They keep one value in memory, and write another to the log that they
+// restart from, which is later by as long as the creation took. After a restart, a slightly later created_at may thus
+// be the same topic or a recreated one, and match.go looks for further evidence. Without enough of it, the topic is
+// hidden. With another topic's state, or without its own, consumers would get aborted records or skip others.
 
-// maxDrift is the largest difference between the two values of a topic's created_at, if the
-// server is known to have restarted. usualDrift, plus driftPerPartition, is what a creation
-// normally takes at most. usualDrift alone applies if the server does not tell of restarts.
+// These constants bound the drift of created_at, in µs:
+//
+//   - maxDrift is the most that is accepted, if the server is known to have restarted.
+//   - usualDrift is the most that is accepted if it is unknown whether the server has restarted.
+//   - usualDrift plus driftPerPartition for each partition is the longest that a creation normally takes. A topic that
+//     has also changed its slot is recognized only within that.
 const (
 	maxDrift          = uint64(time.Minute / time.Microsecond)
 	usualDrift        = uint64(time.Second / time.Microsecond)
@@ -38,36 +42,38 @@ const (
 // namespace is the UUID namespace of topic ids.
 var namespace = uuid.MustParse("6e9b6a5e-8f0b-4f56-9b5c-5d1d4ab9f6a1")
 
-// entry is a stored entry, with what only this process knows about its topic.
+// entry is a topic's entry in the journal, plus flags that only this process knows.
 type entry struct {
 	metastore.TopicEntry
-	// deleted is true if the topic is certainly gone or its state is discarded, although the journal
-	// still has it. Any later topic in the slot is another one, even after a restart of the server.
+	// deleted is true if the topic is certainly gone, or its state is discarded, but the journal still has the state. A
+	// topic with another created_at is then never taken for this one, even after a restart of the server.
 	deleted bool
-	// deleting is true while DeleteTopic runs. Refreshes leave the removal of the topic's state to it.
+	// deleting is true while DeleteTopic runs. Refreshes then leave the removal of the topic's state to DeleteTopic.
 	deleting bool
-	// discarded is true if an operator has given the state up. The topic may still exist.
+	// discarded is true if an operator has discarded the kept state. The topic may still exist in Iggy.
 	discarded bool
-	// reported is true if the log says that the topic's state is kept.
+	// reported is true once reportKept has logged that the topic's state is kept.
 	reported bool
-	// altered is true if the stored overrides have changed since the topic was published.
+	// altered is true if the stored overrides or the defaults have changed since the cached Topic was built.
 	altered bool
-	// inDoubt is true if the outcome of the last change of the overrides is unknown. The
-	// journal may store it at any later time.
+	// inDoubt is true if the last commit of the overrides had an unknown outcome. It may still take effect at any time,
+	// so each refresh reads the overrides again.
 	inDoubt bool
 }
 
-// stream returns the name that the stream of the entry in a slot last had.
+// stream returns the last known name of the topic's stream. slot is where the entry is stored.
 func (e entry) stream(slot metastore.Slot) string { return cmp.Or(e.KeptFrom, slot.Stream) }
 
-// asKept returns the slot and the content of an entry whose topic has left its slot.
+// asKept moves an entry out of its slot, for a topic that is no longer there. It returns the metastore.KeptSlot in
+// which the entry waits, and the entry to store there.
 func (e entry) asKept(slot metastore.Slot) (metastore.Slot, entry) {
 	e.KeptFrom = e.stream(slot)
 	return metastore.KeptSlot(e.ID, slot.Number), e
 }
 
-// identify sets the entries of a survey, and the changes that store them. It removes the listings
-// whose identity is ambiguous, or whose format is unknown.
+// identify finds the entry of each topic in a survey, and creates entries for new topics. It stores nothing: it sets
+// s.entries to the resulting entries, and s.changes to the journal changes that store them. It hides the topics whose
+// identity is ambiguous, or whose format is unknown.
 func (c *Catalog) identify(ctx context.Context, s *survey) error {
 	m := newMatcher(ctx, c.deps.Server, c.entries)
 	matches, err := m.match(s.found)
@@ -108,8 +114,8 @@ func (c *Catalog) identify(ctx context.Context, s *survey) error {
 			}
 			s.changes = append(s.changes, adopted...)
 		}
-		// Without the run id, a recreated topic could be mistaken for the old one, or the
-		// reverse. So an unreachable server fails the refresh.
+		// The entry records which run of the server has reported this created_at. Without that, a recreated topic could
+		// be mistaken for the old one, or the reverse. So the refresh fails if the server cannot be asked.
 		if e.Run, err = m.runID(); err != nil {
 			return err
 		}
@@ -127,8 +133,8 @@ func (c *Catalog) identify(ctx context.Context, s *survey) error {
 	return nil
 }
 
-// rearranged returns entries after some have left their slots, and some have moved in. An entry that
-// loses its slot to another is kept.
+// rearranged returns a copy of entries in which the slots in left are vacated, and the entries in moved are put in
+// their slots. If another entry is still in such a slot, that entry moves to a kept slot.
 func rearranged(entries map[metastore.Slot]entry, left []metastore.Slot, moved map[metastore.Slot]entry) map[metastore.Slot]entry {
 	next := maps.Clone(entries)
 	for _, slot := range left {
@@ -160,14 +166,15 @@ func entryChanges(before, after map[metastore.Slot]entry) (changes []journal.Cha
 	return changes
 }
 
+// newID derives the ID of a new topic from its created_at, its number and the name of its stream.
 func newID(l Listing) uuid.UUID {
 	b := binary.BigEndian.AppendUint64(nil, l.created)
 	b = binary.BigEndian.AppendUint32(b, l.Slot.Number)
 	return uuid.NewSHA1(namespace, append(b, l.Slot.Stream...))
 }
 
-// driftedTo reports whether a different created_at belongs to the same topic, because the
-// server has restarted since.
+// driftedTo reports whether the entry's created_at can have drifted to created. run is the server's run ID, or "" if
+// that is unknown. A drift needs a restart of the server, and only moves the time forward.
 func (e entry) driftedTo(created uint64, run string) bool {
 	if created < e.Created || e.Run == run && run != "" {
 		return false
@@ -178,9 +185,9 @@ func (e entry) driftedTo(created uint64, run string) bool {
 	return created-e.Created <= maxDrift
 }
 
-// adoptPending returns the changes for a new topic if CreateTopic has announced it. They give
-// it its overrides and format, and make it managed. With writer epochs, they also fence it from offset 0 on,
-// because a late send to a deleted topic reaches any new topic of the same name.
+// adoptPending returns the changes that turn the pending overrides of a new topic into its state, or nil if it has
+// none. The changes store its overrides and format, and make it managed. If writers have epochs, they also store a
+// fence at offset 0, because a late send to a deleted topic reaches any new topic of the same name.
 func (c *Catalog) adoptPending(f found, id uuid.UUID) ([]journal.Change, error) {
 	pending := metastore.PendingKey(f.At)
 	overrides, err := c.deps.Meta.Overrides(pending)
@@ -189,8 +196,8 @@ func (c *Catalog) adoptPending(f found, id uuid.UUID) ([]journal.Change, error) 
 	}
 	format := overrides[topicconfig.Format]
 	if format == topicconfig.FormatBatch && f.totals.messages > 0 && pending != metastore.PendingKey(c.created) {
-		// The creation may have failed. No gateway has served this topic, so its messages are a
-		// native client's, and the batch format would hide them.
+		// The overrides are from an earlier creation, which may have failed. No gateway has served this topic, so its
+		// messages are a native client's, and the batch format would hide them. So the overrides are dropped.
 		return []journal.Change{{Key: pending}}, nil
 	}
 	changes := []journal.Change{metastore.SetOverrides(id, topicconfig.WithFormat(overrides, "")), metastore.SetManaged(id), {Key: pending}}

@@ -18,10 +18,16 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/journal"
 )
 
-// A topic disappears when it is deleted, but also when its stream is renamed or the configuration
-// no longer covers it. Its state is removed only if the gateway has deleted the topic, if an operator
-// discards the state, or if the stream that has the number of the topic's stream lacks the topic.
-// That is either the same stream, or one that got the number after the other was deleted.
+// This file decides what happens to the state of a topic that has disappeared. The topic may have been deleted, but its
+// stream may also have been renamed, or dropped from the configuration. Then the topic can return, and must still have
+// its offsets, configs and transactions. So the state is kept, and is removed in only three cases:
+//
+//   - The gateway itself has deleted the topic.
+//   - An operator discards the state.
+//   - The stream that has the number of the topic's stream does not contain the topic. That is either the same stream,
+//     or a new one that got the number because the old one was deleted. In both cases the topic is gone.
+//
+// A "review" checks for the third case, at the end of a refresh.
 
 // reviewInterval is the time between two reviews while no topic changes.
 const reviewInterval = time.Minute
@@ -29,25 +35,27 @@ const reviewInterval = time.Minute
 // DiscardAdvice tells an operator how to call Catalog.Discard.
 const DiscardAdvice = "discard the kept state with `kafka-gateway topics delete " + backend.KeptPrefix + "ID`"
 
-// ErrAmbiguous is why a topic is hidden that may or may not be one whose state is kept.
+// ErrAmbiguous is the reason for hiding a topic that may or may not be one whose state is kept.
 var ErrAmbiguous = errors.New("its identity is ambiguous")
 
-// describe names the topic of the entry in a slot for an operator.
+// describe returns a name for the entry's topic that an operator can recognize, and pass to `topics delete`.
 func (e entry) describe(slot metastore.Slot) string {
 	return fmt.Sprintf("%s/%s (%s%s)", e.stream(slot), cmp.Or(e.Name, fmt.Sprint("#", slot.Number)), backend.KeptPrefix, e.ID)
 }
 
-// census is all topics of a stream, including those that Kafka clients do not see.
+// census is a complete list of one stream's topics, including those that Kafka clients do not see. Unlike the list of a
+// refresh, it proves that a topic is not in the stream.
 type census struct {
-	ordinal uint64
+	ordinal uint64                      // the stream's number plus 1, as in metastore.TopicEntry.StreamOrdinal
 	topics  map[uint32]driver.TopicInfo // by number
 }
 
-// errNoCensus is for a stream that was changed during takeCensus.
+// errNoCensus means that a stream was changed while the gateway was looking at it.
 var errNoCensus = errors.New("the stream is changing")
 
-// takeCensus makes sure that the list belongs to the stream's number and is complete. The server
-// also returns an empty list for a name that it does not find.
+// takeCensus lists the topics of a stream. The list alone would prove nothing, because the server returns an empty one
+// for a name that it does not find, as during a rename. So takeCensus reads the stream's number and its count of topics
+// before and after, and checks that they agree with each other and with the list.
 func (c *Catalog) takeCensus(ctx context.Context, name string) (census, error) {
 	before, err := c.deps.Server.Stream(ctx, name)
 	if err != nil {
@@ -68,8 +76,10 @@ func (c *Catalog) takeCensus(ctx context.Context, name string) (census, error) {
 	return found, nil
 }
 
-// review completes the entries with what later matches need, and decides which absent topics are
-// deleted; admin is held. After an error, a refresh tries again soon.
+// review does the upkeep that not every refresh needs, if it is due; admin is held. It creates missing streams of
+// bases, marks the entries of provably deleted topics, and moves those of other absent topics to kept slots. It also
+// records each topic's present name and stream number, by which match.go recognizes the topic later. After an error, it
+// is due again in maxAge.
 func (c *Catalog) review(ctx context.Context) {
 	if time.Now().Before(c.reviewAt) {
 		return
@@ -89,13 +99,15 @@ func (c *Catalog) review(ctx context.Context) {
 			return
 		}
 		e.deleted = e.deleted && served == nil
-		// Release 0.4.0 would take a vacant slot for a deletion.
+		// Release 0.4.0 deletes a topic's state if its slot is vacant in a stream that the gateway serves. So the entry
+		// of an absent topic must leave such a slot, in case that release runs again.
 		if served == nil && !atHome && !e.deleted && slices.Contains(c.deps.Names.Streams(), slot.Stream) {
 			slot, e = e.asKept(slot)
 		}
 		next[slot] = e
 	}
-	// The run id must be that of the process which has listed the topics.
+	// A new connection may lead to a restarted server. The run ID and the censuses could then be from different
+	// processes.
 	if m.drifts && c.deps.Server.Generation() != generation || c.deps.Meta.CommitAll(ctx, entryChanges(c.entries, next)) != nil {
 		return
 	}
@@ -106,8 +118,9 @@ func (c *Catalog) review(ctx context.Context) {
 	}
 }
 
-// takeCensuses returns the streams that review needs, by name. It leaves out those that the server
-// does not show. complete is false if it may show more at another attempt.
+// takeCensuses takes a census of each stream that has an absent topic, or a topic whose entry is out of date. It
+// returns them by name, without the streams for which the server returns an error. complete is false if a census has
+// failed for another reason, so that another attempt may succeed.
 func (c *Catalog) takeCensuses(ctx context.Context) (streams map[string]census, complete bool) {
 	needed := map[string]bool{}
 	for slot, e := range c.entries {
@@ -126,8 +139,9 @@ func (c *Catalog) takeCensuses(ctx context.Context) (streams map[string]census, 
 	return streams, complete
 }
 
-// update records what censuses show of the entry in a slot. atHome is true if the stream of the same
-// name may have its topic.
+// update applies the censuses to the entry, which is stored in slot. It marks the entry as deleted if the stream with
+// its stream's number lacks the topic. If the topic is still in its slot, it records the topic's name and its stream's
+// number. atHome is true if the topic that is now in the slot may be the entry's.
 func (e *entry) update(slot metastore.Slot, streams map[string]census, m matcher) (atHome bool, _ error) {
 	for name, s := range streams {
 		t, present := s.topics[slot.Number]
@@ -149,7 +163,7 @@ func (e *entry) update(slot metastore.Slot, streams map[string]census, m matcher
 	return atHome, nil
 }
 
-// reportKept logs the topics whose state has begun to be kept.
+// reportKept logs the topics whose state is kept, once for each.
 func (c *Catalog) reportKept() {
 	var names []string
 	for slot, e := range c.entries {
@@ -165,8 +179,9 @@ func (c *Catalog) reportKept() {
 	}
 }
 
-// removeDeleted removes the journal keys of deleted topics; admin is held, and the topics
-// are not in the cache any more. After an error, the next refresh or start tries again.
+// removeDeleted removes the bases and the state of the topics that are marked as deleted; admin is held. It skips
+// topics that are still in the cache, or that DeleteTopic is working on. After an error, the next refresh or start
+// tries again.
 func (c *Catalog) removeDeleted(ctx context.Context) error {
 	ids := map[uuid.UUID]bool{}
 	var slots []metastore.Slot
@@ -209,8 +224,9 @@ func (c *Catalog) Discard(ctx context.Context, id uuid.UUID, principal string) e
 	return c.removeDeleted(ctx)
 }
 
-// Absences describes the topics that a gateway would not serve, although the journal has or may have
-// their state. It changes nothing.
+// Absences reports what a gateway would make of a journal and the server's topics, without changing anything. kept
+// describes the entries whose topics it would not serve. ambiguous has the topics that it would hide because they may
+// or may not belong to such an entry.
 func Absences(ctx context.Context, server driver.Driver, names Names, view journal.View) (kept []string, ambiguous map[driver.Topic]error, err error) {
 	c := New(Deps{Server: server, Names: names})
 	if c.entries, err = readEntries(view); err != nil {

@@ -11,22 +11,24 @@ import (
 	"github.com/iggykafka/gateway/core/topicname"
 )
 
-// Iggy can take minutes to create or delete partitions. The lookup of a missing topic needs a refresh,
-// and the client's later requests wait behind it, so that work must not exclude refreshes. A change
-// takes up to three locks, in this order:
+// Iggy can take minutes to create or delete partitions. That work must not block refreshes: the lookup of an unknown
+// topic waits for a refresh, and the client's later requests wait behind that lookup. So one lock for all changes would
+// not do. A change takes up to three locks, in this order:
 //
-//  1. The topic's name, throughout. Changes of one topic never overlap. Names that differ only in dots
-//     and underscores share a lock, so that a creation sees an earlier one that it collides with.
-//  2. A permit, throughout, if it creates or deletes partitions. The permits leave connections for
-//     other requests. A change of the topic defaults concerns every topic, and takes them all.
-//  3. admin, except while Iggy works on the partitions.
+//  1. The lock of the topic's name, for the whole change, so changes of one topic never overlap. Names that differ only
+//     in dots and underscores share a lock, so that a creation sees an earlier one that it collides with.
+//  2. A permit, for the whole change, if it creates or deletes partitions. There are few permits, so that such changes
+//     leave connections free for other requests. A change of the topic defaults concerns every topic, and takes all
+//     permits.
+//  3. admin, which refreshes take too. The change releases it while Iggy works on the partitions.
 //
-// A refresh can therefore see a change that is half done. New partitions may still show the messages of
-// a deleted topic then, so the refresh leaves them out; see Catalog.unfinished.
+// A refresh can therefore see a change that is half done. New partitions may still show the messages of a deleted topic
+// at that point, so the refresh leaves them out; see Catalog.unfinished.
 
-// permitsFor returns how many topics may gain or lose partitions at once. Iggy 0.9 responds first, and
-// the driver then waits on one of the four permanent connections for polls. The other servers do the work
-// during the request, which occupies one of the two admin connections that there are by default.
+// permitsFor returns how many topics may gain or lose partitions at once. It is one less than the number of connections
+// that such a change can occupy. Iggy 0.9 responds before the partitions are ready, and the driver then waits for them
+// on one of the four permanent connections for polls. The other servers do the work during the request, which occupies
+// one of the admin connections, of which there are two by default.
 func permitsFor(caps driver.Capabilities) int64 {
 	if caps.BackgroundPartitions {
 		return 3
@@ -63,12 +65,13 @@ func (l *nameLocks) lock(ctx context.Context, name string) (unlock func(), _ err
 	}
 }
 
+// lock takes admin.
 func (c *Catalog) lock(ctx context.Context) error { return c.admin.Acquire(ctx, 1) }
 
 func (c *Catalog) unlock() { c.admin.Release(1) }
 
-// beginChange takes permits and admin, and makes sure that the cache is current. After an error
-// nothing is held.
+// beginChange takes the given number of permits, and then admin. It refreshes the cache unless that is current. The
+// caller releases the locks by calling end. After an error, no lock is held.
 func (c *Catalog) beginChange(ctx context.Context, permits int64) (end func(), _ error) {
 	if c.deps.Guard.TopicsUnsaved() {
 		return nil, diskguard.ErrUnsaved
@@ -95,7 +98,7 @@ func (c *Catalog) beginChange(ctx context.Context, permits int64) (end func(), _
 	return end, nil
 }
 
-// beginChangeNamed is beginChange for one topic, which need not exist.
+// beginChangeNamed is beginChange for one topic, which need not exist. It takes the lock of the topic's name first.
 func (c *Catalog) beginChangeNamed(ctx context.Context, name string, permits int64) (end func(), _ error) {
 	unlockName, err := c.names.lock(ctx, topicname.Key(name))
 	if err != nil {
@@ -112,7 +115,8 @@ func (c *Catalog) beginChangeNamed(ctx context.Context, name string, permits int
 	}, nil
 }
 
-// beginChangeOf is beginChange for an existing topic.
+// beginChangeOf is beginChangeNamed for an existing topic, which it also returns. It starts over if the topic was
+// renamed while it waited for the locks.
 func (c *Catalog) beginChangeOf(ctx context.Context, id uuid.UUID, permits int64) (_ *Topic, end func(), _ error) {
 	t, err := c.lookup(ctx, id)
 	for err == nil {
@@ -125,13 +129,13 @@ func (c *Catalog) beginChangeOf(ctx context.Context, id uuid.UUID, permits int64
 		if err == nil && t.Info.Name == name {
 			return t, end, nil
 		}
-		end() // it is gone, or a native client has renamed it
+		end() // the topic is gone, or a native client has renamed it
 	}
 	return nil, nil, err
 }
 
-// unlocked releases admin while work changes something in Iggy. It returns with admin held, even if the
-// request has ended, because the caller has to record the outcome.
+// unlocked releases admin while work changes something in Iggy. It always takes admin again before it returns, even if
+// the client's request has ended, because the caller has to record the outcome.
 func (c *Catalog) unlocked(work func() error) error {
 	c.unlock()
 	defer func() {
@@ -141,8 +145,8 @@ func (c *Catalog) unlocked(work func() error) error {
 	return work()
 }
 
-// prepare is unlocked for work that gives a topic partitions. Meanwhile refreshes show the topic
-// as it was before, which is nil for a new one.
+// prepare is like unlocked, for work that creates a topic or adds partitions to it. Until work returns, refreshes show
+// the topic as before, or not at all if before is nil.
 func (c *Catalog) prepare(name string, before *Topic, work func() error) error {
 	c.unfinished[name] = before
 	defer delete(c.unfinished, name)

@@ -13,7 +13,11 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/metastore"
 )
 
-// likeness says whether a listed topic is the topic of an entry.
+// This file decides which entry belongs to each topic that the server lists. Usually the topic is in the entry's slot
+// and has the entry's created_at. The other cases are a renamed stream, which changes the slot, and a created_at that
+// has drifted; see identity.go.
+
+// likeness says whether a listed topic is the topic that an entry describes.
 type likeness int
 
 const (
@@ -22,19 +26,20 @@ const (
 	same
 )
 
-// match is the entry of a listed topic. The zero value means that the topic is new.
+// match is the result for one listed topic. The zero value means that the topic is new.
 type match struct {
-	from metastore.Slot
-	// rivals are the slots of the entries that may be the topic's, if that cannot be decided.
+	from metastore.Slot // the slot in which the topic's entry is stored now
+	// rivals is set instead if the topic's identity is ambiguous. It has the slots of the entries that may be the
+	// topic's.
 	rivals []metastore.Slot
 }
 
 // matcher compares listed topics with entries. It asks the server only if created_at does not decide.
 type matcher struct {
 	entries map[metastore.Slot]entry
-	drifts  bool // driver.Capabilities.CreationTimeDrifts
-	runID   func() (string, error)
-	// ordinal returns the TopicEntry.StreamOrdinal of a stream.
+	drifts  bool                   // driver.Capabilities.CreationTimeDrifts
+	runID   func() (string, error) // the server's driver.RunID; it asks at most once
+	// ordinal returns the metastore.TopicEntry.StreamOrdinal for a stream, or 0 if the server refuses to tell.
 	ordinal func(stream string) (uint64, error)
 }
 
@@ -59,11 +64,11 @@ func newMatcher(ctx context.Context, server driver.Driver, entries map[metastore
 	}
 }
 
-// match returns a match for each topic. No entry goes to two topics.
+// match returns a match for each topic, in the same order. It gives no entry to two topics.
 func (m matcher) match(topics []found) ([]match, error) {
 	matches := make([]match, len(topics))
 	taken := make(map[uuid.UUID]bool, len(topics))
-	var others []int
+	var others []int // the indexes of the topics that the first pass does not match
 	// A topic that is still in its slot keeps that entry, whatever other entries resemble it.
 	for i, t := range topics {
 		switch like, err := m.compare(t.Slot, t.Listing); {
@@ -78,10 +83,11 @@ func (m matcher) match(topics []found) ([]match, error) {
 	if others == nil {
 		return matches, nil
 	}
-	free := map[uint32][]metastore.Slot{} // by number
+	// Each other topic may belong to a remaining entry with the same topic number, whatever the entry's stream.
+	free := map[uint32][]metastore.Slot{}
 	for slot, e := range m.entries {
 		if !taken[e.ID] && !e.deleted {
-			// After release 0.4.0, one id can have two entries.
+			// Release 0.4.0 can leave two entries with one ID. Only the first is a candidate.
 			free[slot.Number], taken[e.ID] = append(free[slot.Number], slot), true
 		}
 	}
@@ -93,6 +99,7 @@ func (m matcher) match(topics []found) ([]match, error) {
 		}
 		claims[matches[i].from]++
 	}
+	// If several topics match the same entry, all of them are ambiguous.
 	for _, i := range others {
 		if from := matches[i].from; from != (metastore.Slot{}) && claims[from] > 1 {
 			matches[i] = match{rivals: []metastore.Slot{from}}
@@ -101,7 +108,7 @@ func (m matcher) match(topics []found) ([]match, error) {
 	return matches, nil
 }
 
-// choose returns the match of a topic among some entries.
+// choose matches a topic against the entries in some slots. The match is certain if exactly one entry is the same.
 func (m matcher) choose(slots []metastore.Slot, l Listing) (match, error) {
 	var by [same + 1][]metastore.Slot
 	for _, slot := range slots {
@@ -117,7 +124,7 @@ func (m matcher) choose(slots []metastore.Slot, l Listing) (match, error) {
 	return match{rivals: append(by[same], by[unsure]...)}, nil
 }
 
-// compare compares a topic with the entry in a slot of the same number.
+// compare reports whether a listed topic is the one that the entry in slot describes. Both have the same topic number.
 func (m matcher) compare(slot metastore.Slot, l Listing) (likeness, error) {
 	e, ok := m.entries[slot]
 	if ok && e.Created == l.created {
@@ -126,6 +133,8 @@ func (m matcher) compare(slot metastore.Slot, l Listing) (likeness, error) {
 	if possible, err := m.mayBe(e, l.created); !ok || !possible {
 		return different, err
 	}
+	// created_at differs, but may have drifted. The stream's number, the names and the size of the drift have to
+	// decide.
 	ordinal, err := m.ordinal(l.Slot.Stream)
 	known := ordinal != 0 && e.StreamOrdinal != 0
 	switch {
@@ -141,7 +150,8 @@ func (m matcher) compare(slot metastore.Slot, l Listing) (likeness, error) {
 	return unsure, nil
 }
 
-// mayBe reports whether an entry's topic can have a created_at.
+// mayBe reports whether a topic with the given created_at can be the entry's: the time is the same, or may have
+// drifted.
 func (m matcher) mayBe(e entry, created uint64) (bool, error) {
 	if e.Created == created || e.deleted || !m.drifts || created-e.Created > maxDrift {
 		return e.Created == created, nil
@@ -150,7 +160,7 @@ func (m matcher) mayBe(e entry, created uint64) (bool, error) {
 	return err == nil && e.driftedTo(created, run), err
 }
 
-// ambiguity explains why a topic is not served.
+// ambiguity returns the error that tells an operator why a topic with these rivals is hidden, and what to do.
 func (m matcher) ambiguity(rivals []metastore.Slot) error {
 	var names []string
 	for _, slot := range rivals {

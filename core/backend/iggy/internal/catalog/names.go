@@ -14,17 +14,17 @@ import (
 // MaxName is the longest name of an Iggy stream or topic, in bytes.
 const MaxName = 255
 
-// Names says where each Kafka topic is in Iggy. An exact entry of the topic map decides first,
-// then a pattern. Any other topic is in the default stream, under the same name. No two Kafka
-// topics are ever the same Iggy topic.
+// Names translates between Kafka topic names and Iggy's streams and topics, following the setting iggy.topic_map. An
+// exact entry of that map decides first, and then an entry with a pattern. Any other topic is in the default stream,
+// under its Kafka name. No two Kafka topics are ever the same Iggy topic.
 type Names struct {
 	stream, internalStream string
-	toIggy                 map[string]driver.Topic
-	toKafka                map[driver.Topic]string
-	rules                  []rule // no two overlap, on either side
+	toIggy                 map[string]driver.Topic // the exact entries
+	toKafka                map[driver.Topic]string // the exact entries, reversed
+	rules                  []rule                  // no two match the same Kafka name, or the same Iggy topic
 }
 
-// rule is an entry with patterns.
+// rule is an entry of the topic map that has patterns, such as shop.*=shop/*.
 type rule struct {
 	name   pattern
 	stream string
@@ -106,6 +106,7 @@ func (n *Names) addRule(name string, at driver.Topic) error {
 	return nil
 }
 
+// checkTarget returns an error if no Kafka topic can be stored at this place in Iggy.
 func (n Names) checkTarget(at driver.Topic) error {
 	switch {
 	case len(at.Stream) > MaxName || len(at.Name) > MaxName:
@@ -141,7 +142,8 @@ func (n Names) Locate(name string) driver.Topic {
 	return driver.Topic{Stream: n.stream, Name: name}
 }
 
-// CheckNew returns why the map leaves no place for a Kafka topic of this name.
+// CheckNew returns an error if a Kafka topic of this name cannot be created, because its place in Iggy has another
+// Kafka name or is not allowed.
 func (n Names) CheckNew(name string) error {
 	at := n.Locate(name)
 	if other, _ := n.nameFor(at); other != name {
@@ -168,7 +170,8 @@ func (n Names) KafkaName(at driver.Topic) (string, error) {
 	return name, nil
 }
 
-// nameFor is Locate in reverse. The name may be invalid, or belong to another topic.
+// nameFor is the reverse of Locate. It does not check the result, which may be an invalid Kafka name, or one that
+// Locate maps elsewhere.
 func (n Names) nameFor(at driver.Topic) (string, bool) {
 	if name, ok := n.toKafka[at]; ok {
 		return name, true
@@ -193,7 +196,7 @@ func (n Names) Streams() []string {
 	return slices.Sorted(maps.Keys(all))
 }
 
-// Unmatched returns the sorted entries that match none of the topics.
+// Unmatched returns the entries of the topic map that match none of the given Iggy topics, sorted.
 func (n Names) Unmatched(topics []driver.Topic) (entries []string) {
 	for name, at := range n.toIggy {
 		if !slices.Contains(topics, at) {

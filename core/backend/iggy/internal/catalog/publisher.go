@@ -20,30 +20,33 @@ import (
 type Leaders interface {
 	// SetTopics takes the number of partitions of each topic, and gives every partition a leader.
 	SetTopics(context.Context, map[uuid.UUID]int32) error
-	// Quiesce returns when a topic's leaders have seen what is published, and have no send to it in flight.
+	// Quiesce returns when a topic's leaders have seen the latest published topics, and have no send to it in flight.
 	Quiesce(ctx context.Context, topic backend.Topic) error
 }
 
-// Publisher is the Partitions of the controller's Catalog. It stores the topics for the Subscriber of
-// every gateway, as a part of each refresh.
+// Publisher passes the topics of the controller's Catalog on to all gateways. It is that catalog's Partitions. Update
+// collects the changes in memory. As a part of each refresh, publish then stores a description of each changed topic in
+// the journal, where the Subscriber of every gateway reads it.
 type Publisher struct {
 	meta    *metastore.Store
 	guard   *diskguard.Guard
 	leaders Leaders
 
 	mu       sync.Mutex
-	topics   map[uuid.UUID]*Topic
-	deleting map[uuid.UUID]int // calls of Quiesce that are not released
-	version  int               // counts the changes of both
+	topics   map[uuid.UUID]*Topic // replaced at each change, and never modified
+	deleting map[uuid.UUID]int    // for each topic, the calls of Quiesce that are not released yet
+	version  int                  // rises with each change of topics or deleting
 
-	// publishing guards the rest.
-	publishing     *semaphore.Weighted
-	stored         int // the version that the journal has, or -1
+	// publishing is held while the journal is written, and guards the fields below.
+	publishing *semaphore.Weighted
+	// stored is the version that the journal has, and the two maps are its content. It is -1 if the journal's content
+	// is unknown: at first, and after a failed commit.
+	stored         int
 	storedTopics   map[uuid.UUID]*Topic
 	storedDeleting map[uuid.UUID]int
 }
 
-// NewPublisher returns a publisher that replaces what the journal has.
+// NewPublisher returns a publisher without topics. Its first publication replaces all descriptions in the journal.
 func NewPublisher(meta *metastore.Store, guard *diskguard.Guard, leaders Leaders) *Publisher {
 	return &Publisher{
 		meta: meta, guard: guard, leaders: leaders, topics: map[uuid.UUID]*Topic{}, deleting: map[uuid.UUID]int{},
@@ -65,13 +68,14 @@ func (p *Publisher) Update(changes Changes) {
 	p.version++
 }
 
-// Quiesce implements Partitions. The journal says that the topic is being deleted, so that holds
-// for later leaders too, and ends with this controller.
+// Quiesce implements Partitions. It marks the topic as being deleted in its description, and then waits for the present
+// leaders. Because the mark is in the journal, it also stops gateways that become leaders later. If this controller
+// fails, its successor publishes the topic without the mark.
 func (p *Publisher) Quiesce(ctx context.Context, id uuid.UUID) (release func(), err error) {
 	t := p.addDeleters(id, 1)
 	release = func() {
 		p.addDeleters(id, -1)
-		_ = p.publish(ctx) // otherwise the next refresh does it
+		_ = p.publish(ctx) // if this fails, the next refresh publishes it
 	}
 	if t == nil {
 		err = backend.ErrUnknownTopic
@@ -85,6 +89,7 @@ func (p *Publisher) Quiesce(ctx context.Context, id uuid.UUID) (release func(), 
 	return release, nil
 }
 
+// addDeleters adds n to a topic's count in deleting, and returns the topic, or nil.
 func (p *Publisher) addDeleters(id uuid.UUID, n int) *Topic {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -95,8 +100,8 @@ func (p *Publisher) addDeleters(id uuid.UUID, n int) *Topic {
 	return p.topics[id]
 }
 
-// publish has the partitions assigned, and then stores the topics. Some clients fail for good if
-// they see a new partition without a leader.
+// publish brings the journal up to date. It has leaders assigned to the partitions before it stores the topics, because
+// some clients fail for good if they see a new partition without a leader.
 func (p *Publisher) publish(ctx context.Context) error {
 	if err := p.publishing.Acquire(ctx, 1); err != nil {
 		return err
@@ -121,9 +126,10 @@ func (p *Publisher) snapshot() (topics map[uuid.UUID]*Topic, deleting map[uuid.U
 	return p.topics, maps.Clone(p.deleting), p.version
 }
 
-// store writes what the journal lacks; publishing is held.
+// store commits the differences between the given topics and the journal; publishing is held.
 func (p *Publisher) store(ctx context.Context, topics map[uuid.UUID]*Topic, deleting map[uuid.UUID]int, version int) error {
-	if p.stored < 0 { // a commit that has failed may still be stored
+	// A commit that has failed may still be stored. An empty Amend waits until that is settled.
+	if p.stored < 0 {
 		if err := p.meta.Amend(ctx, func() []journal.Change { return nil }); err != nil {
 			return err
 		}
@@ -140,6 +146,8 @@ func (p *Publisher) store(ctx context.Context, topics map[uuid.UUID]*Topic, dele
 	return nil
 }
 
+// unsavedChange returns the change, if one is needed, that tells the other gateways whether Iggy has failed to save a
+// change of its topics; see package diskguard.
 func (p *Publisher) unsavedChange() []journal.Change {
 	switch _, stored := p.meta.Get(metastore.KeyUnsaved); {
 	case stored == p.guard.TopicsUnsaved():
@@ -150,7 +158,8 @@ func (p *Publisher) unsavedChange() []journal.Change {
 	return []journal.Change{{Key: metastore.KeyUnsaved, Value: []byte{1}}}
 }
 
-// descriptionChanges has the deletions first, because a new topic may have the name of an old one.
+// descriptionChanges returns the changes that bring the stored descriptions up to date. The deletions come first,
+// because a new topic may have the name of a deleted one.
 func (p *Publisher) descriptionChanges(topics map[uuid.UUID]*Topic, deleting map[uuid.UUID]int) (changes []journal.Change) {
 	same := func(id uuid.UUID) bool {
 		return p.stored >= 0 && p.storedTopics[id] == topics[id] && p.storedDeleting[id] == deleting[id]

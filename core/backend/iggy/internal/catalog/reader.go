@@ -14,29 +14,32 @@ import (
 )
 
 const (
-	// maxAge is the age at which a lookup refreshes the cache.
+	// maxAge is the age of the cache at which a lookup refreshes it.
 	maxAge = time.Second
-	// A refresh lists all topics. So if there are many, one that is found may be older: by agePerTopic, up to maxHitAge.
+	// A refresh lists all topics, so its cost grows with their number. If a lookup finds its topic, it therefore
+	// accepts a cache that is agePerTopic old for each topic, up to maxHitAge. With 200 topics, that is 5 s.
 	agePerTopic, maxHitAge = 25 * time.Millisecond, 10 * time.Second
 	// missAge is how long a topic that was not found counts as missing, and how long the error
 	// of a refresh is reused. Clients that keep asking cost the server one request in this time.
 	missAge = 100 * time.Millisecond
 	// refreshWait is how long a lookup waits for a refresh before it uses the old cache.
 	refreshWait = 200 * time.Millisecond
-	// A refresh has hung if it fails after hangTime. That is remembered for hangMemory.
+	// A refresh counts as hung if it takes at least hangTime and then fails. That is remembered for hangMemory.
 	hangTime, hangMemory = time.Second, 5 * time.Second
 )
 
-// Reader looks topics up in a cache, for a Catalog or a Subscriber. It is safe for concurrent use.
+// Reader looks topics up in a cache, and decides when the cache needs a refresh. Both Catalog and Subscriber embed one,
+// and supply the refresh. It is safe for concurrent use.
 type Reader struct {
 	server driver.Driver
 	caps   driver.Capabilities
 	tasks  *tasks.Group
-	// refresh brings the cache up to date, and confirms it. Calls do not overlap.
+	// refresh brings the cache up to date, and calls cache.confirm. The Reader runs one at a time.
 	refresh func(context.Context) error
-	// maxAge and missAge are the constants of those names, or what replaces them.
+	// maxAge and missAge are the constants of those names in a Catalog. A Subscriber has other values.
 	maxAge, missAge time.Duration
-	// failsFast limits the wait for a refresh to refreshWait if the one before it has hung.
+	// failsFast is for when the previous refresh has hung. Callers then wait only refreshWait for the next, and get the
+	// previous error after that.
 	failsFast bool
 
 	cache  cache
@@ -122,13 +125,13 @@ func (c *Reader) lookup(ctx context.Context, id uuid.UUID) (*Topic, error) {
 	return c.cached(id)
 }
 
-// outdatesHit reports whether a cache of an age has to be refreshed, although it has the topic that is looked up.
+// outdatesHit reports whether a cache of this age needs a refresh even for a lookup that finds its topic.
 func (c *Reader) outdatesHit(age time.Duration) bool {
 	return age > c.maxAge && age > min(time.Duration(c.cache.size())*agePerTopic, maxHitAge)
 }
 
-// missesSince returns when a refresh must have begun to prove that a topic is missing. All lookups
-// of one request share it.
+// missesSince returns the time from which a refresh proves that a topic is missing. It counts from the request's
+// arrival, so that one refresh serves all lookups of a request that names many unknown topics.
 func (c *Reader) missesSince(ctx context.Context) time.Time {
 	return storage.Arrival(ctx).Add(-c.missAge)
 }
@@ -220,6 +223,7 @@ func (c *Reader) Refresh(ctx context.Context, notBefore time.Time) error {
 		case <-ctx.Done():
 			return ctx.Err()
 		}
+		// A refresh that was already running may have begun before notBefore. join decides that in the next round.
 		if !r.began.Before(called) {
 			return r.err
 		}

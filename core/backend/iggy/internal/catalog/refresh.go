@@ -19,34 +19,37 @@ import (
 	"github.com/iggykafka/gateway/core/topicconfig"
 )
 
-// maxSurveys limits how often a refresh starts over because of new connections, beyond
-// once for each of Deps.Connections, which are opened one after another.
+// A survey starts over if the driver opens a connection meanwhile. That happens once for each of Deps.Connections while
+// the pool fills. maxSurveys is how many attempts are allowed beyond those.
 const maxSurveys = 20
 
-// errNoPartitions hides a topic that Kafka cannot have. Kafka's tools fail for all topics if one is listed.
+// errNoPartitions is why a topic without partitions is hidden. Kafka cannot have such a topic, and Kafka's tools fail
+// for all topics if one is listed.
 var errNoPartitions = errors.New("it has no partitions; add one with Iggy's tools, or delete the topic there")
 
-// survey is the topics that the server has now.
+// survey is what one refresh has found. list fills in the topics, and identify then their entries.
 type survey struct {
 	found  []found                // the topics that Kafka clients see
-	hidden map[driver.Topic]error // why they do not see others
-	counts map[string]int         // of all topics, by stream
+	hidden map[driver.Topic]error // the other topics, and why they are hidden
+	counts map[string]int         // the number of all topics, by stream
 	// streams returns the names of all streams. It sends at most one request.
 	streams func() ([]string, error)
-	// entries are those of the catalog once changes are stored.
+	// entries replaces the catalog's entries once changes has been committed to the journal.
 	entries map[metastore.Slot]entry
 	changes []journal.Change
 }
 
-// found is a topic in a survey.
+// found is a topic in a survey, with its totals.
 type found struct {
 	Listing
 	totals totals
 }
 
-// refreshLocked reads all topics and publishes them; admin is held. A new topic is
-// published only once its entry is in the journal, because whatever is stored under its
-// id must be found after the server's next restart.
+// refreshLocked lists all topics, and updates the cache. The caller holds admin, except for Load, which runs before
+// anything else uses the catalog.
+//
+// A new topic is served only once its entry is in the journal. Otherwise it could get another ID after the server's
+// next restart, and whatever was stored under the first ID would be lost.
 func (c *Catalog) refreshLocked(ctx context.Context) error {
 	began := time.Now()
 	ctx = driver.WithCause(ctx, driver.CauseCatalog)
@@ -108,7 +111,7 @@ func (c *Catalog) refreshLocked(ctx context.Context) error {
 	return c.removeDeleted(ctx)
 }
 
-// warnOfHidden names the topics that Kafka clients have just ceased to see, or never saw.
+// warnOfHidden logs the topics that were not hidden at the previous refresh, and remembers all for the next.
 func (c *Catalog) warnOfHidden(hidden map[driver.Topic]error) {
 	for at, reason := range hidden {
 		if c.hidden[at] == nil {
@@ -119,9 +122,9 @@ func (c *Catalog) warnOfHidden(hidden map[driver.Topic]error) {
 	c.hidden = hidden
 }
 
-// survey lists the topics and identifies them. A new entry combines two responses: the
-// topic's created_at, and the server's run id. They are from the same process if no
-// connection was made meanwhile. Otherwise the survey starts over.
+// survey lists the topics and identifies them. An entry combines two responses, the topic's created_at and the server's
+// run ID, which must come from the same server process. That is certain only if the driver has opened no connection in
+// between. Otherwise a survey that would change the journal starts over.
 func (c *Catalog) survey(ctx context.Context) (*survey, error) {
 	for range maxSurveys + c.deps.Connections {
 		generation := c.deps.Server.Generation()
@@ -139,7 +142,7 @@ func (c *Catalog) survey(ctx context.Context) (*survey, error) {
 	return nil, fmt.Errorf("%w: connections to Iggy keep breaking", backend.ErrUnavailable)
 }
 
-// list returns a survey without entries.
+// list asks the server for the topics of all configured streams. It returns a survey whose entries are not set yet.
 func (c *Catalog) list(ctx context.Context) (*survey, error) {
 	s := &survey{counts: map[string]int{}, hidden: map[driver.Topic]error{}}
 	s.streams = sync.OnceValues(func() ([]string, error) { return c.deps.Server.StreamNames(ctx) })
@@ -154,10 +157,10 @@ func (c *Catalog) list(ctx context.Context) (*survey, error) {
 			name, err := c.deps.Names.KafkaName(at)
 			before, unfinished := c.unfinished[name]
 			switch {
-			case errors.Is(err, ErrNotMapped), driver.IsStaged(t.Name):
+			case errors.Is(err, ErrNotMapped), driver.IsStaged(t.Name): // not a Kafka topic, or still under its temporary name
 			case err != nil:
 				s.hidden[at] = err
-			case unfinished && before == nil: // CreateTopic publishes it
+			case unfinished && before == nil: // CreateTopic is still waiting for its partitions
 			case t.PartitionsCount == 0:
 				s.hidden[at] = errNoPartitions
 			default:
@@ -169,6 +172,7 @@ func (c *Catalog) list(ctx context.Context) (*survey, error) {
 					Retention: driver.Retention{Expiry: t.MessageExpiry, MaxSize: t.MaxTopicSize}, Durability: t.Durability,
 					name: name, created: t.CreatedAt, partitions: int32(t.PartitionsCount), minSize: t.MinSize, segmentSize: t.SegmentSize, replicas: t.Replicas,
 				}
+				// While GrowTopic is waiting for new partitions, the topic is shown as it was before.
 				if unfinished && before.Slot == l.Slot {
 					l.partitions = min(l.partitions, before.partitions)
 					l.Retention.MaxSize = before.Retention.MaxSize // it was raised for the new partitions
@@ -180,7 +184,7 @@ func (c *Catalog) list(ctx context.Context) (*survey, error) {
 	return s, nil
 }
 
-// update returns the cached topic if it is still right, and a new one otherwise. cached may be nil.
+// update returns the cached Topic if that is still right, and builds a new one otherwise. cached may be nil.
 func (c *Catalog) update(cached *Topic, l Listing, e entry) (*Topic, error) {
 	if cached == nil || cached.Listing != l || e.altered {
 		return c.describe(l, e.ID)
@@ -194,7 +198,7 @@ func (c *Catalog) update(cached *Topic, l Listing, e entry) (*Topic, error) {
 	return cached, nil
 }
 
-// describe combines a listing with the topic's stored overrides and format.
+// describe builds a Topic from a listing, and from the overrides and the format that the journal has for it.
 func (c *Catalog) describe(l Listing, id uuid.UUID) (*Topic, error) {
 	stored, err := c.deps.Meta.Overrides(metastore.TopicKey(metastore.KeyConfigs, id))
 	if err != nil {
@@ -202,7 +206,8 @@ func (c *Catalog) describe(l Listing, id uuid.UUID) (*Topic, error) {
 	}
 	actual := l.Retention
 	if wanted := retentionOf(c.deps.Configs.Resolve(stored), l.partitions); l.clamp(wanted).MaxSize == actual.MaxSize {
-		actual.MaxSize = wanted.MaxSize // at most, the driver has raised it to the minimum
+		// If Iggy's limit differs only because it was raised to the server's minimum, clients see the configured value.
+		actual.MaxSize = wanted.MaxSize
 	}
 	format, err := metastore.ReadFormat(c.deps.Meta, id)
 	if err != nil {
@@ -223,8 +228,8 @@ func (c *Catalog) describe(l Listing, id uuid.UUID) (*Topic, error) {
 	}, nil
 }
 
-// warnOfFlushSettings names the topics that newly ask for flushes and may not get them.
-// It runs before the topics are published.
+// warnOfFlushSettings logs the topics whose configs have begun to ask for flushes that Iggy may not make. It compares
+// them with the cache, so it must run before that is updated.
 func (c *Catalog) warnOfFlushSettings(topics []*Topic) {
 	var names []string
 	for _, t := range topics {

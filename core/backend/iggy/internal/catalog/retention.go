@@ -11,7 +11,11 @@ import (
 	"github.com/iggykafka/gateway/core/topicconfig"
 )
 
-// The topic configs that Iggy itself holds.
+// This file translates between Kafka's retention configs and the retention that Iggy applies to a topic: an expiry in
+// µs, and a size limit for all partitions together. Iggy's values are the truth, because native clients can change
+// them.
+
+// The topic configs that correspond to settings of an Iggy topic.
 const (
 	retentionMs    = "retention.ms"
 	retentionBytes = "retention.bytes"
@@ -27,9 +31,11 @@ const (
 	maxExpiryMs = math.MaxInt64 / 1000
 )
 
-// retentionOf translates a topic's effective config. Nothing is deleted unless its
-// cleanup.policy includes "delete", and it is not a mirror, which follows its source, or rewritten. Neither
-// value is ever 0, which Iggy reads as its default or, for the size in an update, as keeping nothing.
+// retentionOf returns the retention that Iggy should apply for a topic's effective config. Iggy must delete nothing if
+// the cleanup.policy lacks "delete". The same holds for a mirror, which follows its source's deletions, and for a
+// rewritten topic, whose segments the gateway deletes.
+//
+// Neither value is ever 0. Iggy reads 0 as its default or, for the size in an update, as keeping nothing.
 func retentionOf(c topicconfig.Config, partitions int32) driver.Retention {
 	r := driver.KeepAll
 	if !c.Delete || c.MirrorSource != "" || c.Rewrite {
@@ -51,8 +57,9 @@ func (l Listing) clamp(r driver.Retention) driver.Retention {
 	return r
 }
 
-// visibleOverrides returns the overrides that clients see. They are the stored ones, except
-// that retention is always what Iggy applies, even if Iggy's own tools have set it.
+// visibleOverrides returns the overrides that clients see. These are the stored ones, unless the retention that Iggy
+// actually applies differs from what they ask for, as after a change with Iggy's own tools. The result then shows
+// Iggy's retention.
 func visibleOverrides(configs Resolver, stored map[string]string, partitions int32, actual driver.Retention) map[string]string {
 	config := configs.Resolve(stored)
 	wanted := retentionOf(config, partitions)
@@ -63,7 +70,7 @@ func visibleOverrides(configs Resolver, stored map[string]string, partitions int
 	if sameRetention(wanted, actual) {
 		return visible
 	}
-	if !config.Delete { // but Iggy does delete
+	if !config.Delete { // the policy says not to delete, but Iggy does
 		visible[cleanupPolicy] = "delete"
 		if config.Compact {
 			visible[cleanupPolicy] = "compact,delete"
@@ -78,7 +85,8 @@ func visibleOverrides(configs Resolver, stored map[string]string, partitions int
 	return visible
 }
 
-// override sets a config, or removes it if the default has that value.
+// override makes a config have a value. It leaves the config out of overrides if that is the default. effective reads
+// the config from a resolved Config.
 func override(configs Resolver, overrides map[string]string, name string, value int64, effective func(topicconfig.Config) int64) {
 	delete(overrides, name)
 	if effective(configs.Resolve(overrides)) != value {
@@ -88,8 +96,8 @@ func override(configs Resolver, overrides map[string]string, name string, value 
 
 func sameRetention(a, b driver.Retention) bool { return sameExpiry(a, b) && a.MaxSize == b.MaxSize }
 
-// sameExpiry knows both ways in which Iggy says that nothing expires. A topic that was
-// created with the server's default has 0 after a restart.
+// sameExpiry reports whether two expiries are equivalent. Iggy has two ways to say that nothing expires: a topic that
+// was created with the server's default reports 0 after a restart.
 func sameExpiry(a, b driver.Retention) bool {
 	return a.Expiry == b.Expiry || RetentionMs(a) == -1 && RetentionMs(b) == -1
 }

@@ -11,15 +11,18 @@ import (
 	"github.com/iggykafka/gateway/core/topicconfig"
 )
 
-// Earlier releases would serve a rewritten topic without its older records, and report no error. So
-// the commit that first turns topicconfig.Rewrite on raises the journal's version, as the batch format
-// does. An upgrade alone must not cause that.
+// This file decides which topics may be rewritten, and which are by default; see package rewrite.
+//
+// Earlier releases would serve a rewritten topic without its older records, and report no error. So the commit that
+// first turns topicconfig.Rewrite on raises the journal's version, which stops those releases. Merely upgrading a
+// deployment must not have that effect, so by default, rewriting is off with a journal that an earlier release created.
 
-// rewrittenSegmentSize is the largest segment of a new rewritten topic. Only sealed segments are
-// deleted, and an erasure has to fill one.
+// rewrittenSegmentSize is the largest segment size of a new rewritten topic. Only full segments can be deleted, so to
+// erase a value from the disk, the gateway may have to fill its segment with padding.
 const rewrittenSegmentSize = 16 << 20
 
-// maxRewrittenPartitions leaves room for the copies in progress, among the 4,096 topics of a stream of bases.
+// maxRewrittenPartitions is the most partitions that a rewritten topic can have. Each needs an Iggy topic for its base,
+// and a stream holds 4,096 topics. The rest is for the copies in progress.
 const maxRewrittenPartitions = 4000
 
 // Rewriting says whether topicconfig.Rewrite is the default.
@@ -32,15 +35,15 @@ const (
 	RewriteNever  Rewriting = "never"
 )
 
-// Enabled reports whether it is the default with a journal and a server. A cluster can lose its latest
-// writes, and those may be the only copy of old keys.
+// Enabled reports whether rewriting is the default, given a journal and a server. RewriteAuto leaves it off on a
+// cluster, which can lose its latest writes. After a rewrite, those may be the only copy of old keys.
 func (r Rewriting) Enabled(view journal.View, caps driver.Capabilities) bool {
 	_, marked := view.Get(metastore.KeyRewriting)
 	return r == RewriteAlways || r != RewriteNever && marked && caps.Cluster == nil
 }
 
-// withDefaultRewrite turns rewriting on for a new topic that gets it by default. While that is not
-// possible, the topic is created without it.
+// withDefaultRewrite returns the overrides of a new topic, with rewriting turned on if the topic gets that by default.
+// If the server or another gateway does not support rewriting, the topic is created without it.
 func (c *Catalog) withDefaultRewrite(overrides map[string]string) map[string]string {
 	config := c.deps.Configs.Resolve(overrides)
 	if _, set := overrides[topicconfig.Rewrite]; set || !config.Compact || !config.BatchFormat || !c.deps.Rewriting.Enabled(c.deps.Meta, c.caps) || c.checkRewrite() != nil {
@@ -69,6 +72,7 @@ func checkRewritePartitions(overrides map[string]string, partitions int32) error
 		"a rewritten topic can have at most %d partitions, because each needs a topic in one Iggy stream", maxRewrittenPartitions)}
 }
 
+// checkRewrite returns an error if the server or another active gateway does not support rewriting.
 func (c *Catalog) checkRewrite() error {
 	if c.caps.Segments == nil {
 		return errors.New("rewriting needs Iggy 0.9 or later, because earlier servers cannot delete segments safely")

@@ -13,20 +13,21 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/message"
 )
 
-// A sample is read from both ends of a partition, and has several messages, because any of them may
-// be a native client's.
+// If the journal does not have a topic's format, the gateway finds it out from a sample of the messages. The sample has
+// several messages from both ends of a partition, because even in a topic of the batch format, any one message may be a
+// native client's.
 const (
 	sampleMessages   = 16        // at each end
 	sampleBytes      = 256 << 10 // at each end, if the messages have the partition's mean size
-	samplePartitions = 3
+	samplePartitions = 3         // how many partitions with messages are sampled
 )
 
 // Sample is what the messages at both ends of a partition show.
 type Sample struct {
-	// Messages is the number that were read.
+	// Messages is the number of messages that were read.
 	Messages int
-	// First is the lowest offset of the batches among them, and Next follows the highest. Both are 0
-	// if no message has the batch format.
+	// First is the lowest Kafka offset of the batches among those messages, and Next follows the highest. Both are 0 if
+	// no message has the batch format.
 	First, Next int64
 }
 
@@ -63,7 +64,7 @@ func HoldsBatches(ctx context.Context, server driver.Storage, at driver.Topic) (
 		return false, nil
 	}
 	details, failure := server.Topic(ctx, at)
-	// A partition that the server is still loading shows neither segments nor messages.
+	// Empty partitions are skipped. One that has no segments either may still be loading, so it is sampled.
 	used := slices.DeleteFunc(details.Partitions, func(p iggcon.PartitionContract) bool { return p.MessagesCount == 0 && p.SegmentsCount > 0 })
 	sampled := 0
 	for i := 0; i < len(used) && sampled < samplePartitions; i++ {

@@ -13,12 +13,12 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
 )
 
-// sizesAge is how long the sizes of a topic's partitions are cached. Tools ask for those
-// of all topics, and each topic costs a request.
+// sizesAge is how long the sizes of a topic's partitions are cached. Tools ask for the sizes of all topics, and each
+// topic costs a request.
 const sizesAge = time.Second
 
-// Sizes returns the bytes that each partition takes in Iggy, including records that only
-// Kafka clients no longer see. A partition that the server is still loading has 0.
+// Sizes returns the bytes that each partition takes in Iggy, including records that are hidden from Kafka clients. A
+// partition that the server is still loading has 0.
 func (c *Reader) Sizes(ctx context.Context, id uuid.UUID) ([]int64, error) {
 	t, err := c.lookup(ctx, id)
 	if err != nil {
@@ -27,7 +27,7 @@ func (c *Reader) Sizes(ctx context.Context, id uuid.UUID) ([]int64, error) {
 	if sizes := t.sizes.get(); sizes != nil {
 		return sizes, nil
 	}
-	// One at a time, so that other requests find a free connection.
+	// Only one request for sizes is in flight at a time, so that other requests find a free connection.
 	if err := c.sizing.Acquire(ctx, 1); err != nil {
 		return nil, err
 	}
@@ -50,7 +50,7 @@ func (c *Reader) Sizes(ctx context.Context, id uuid.UUID) ([]int64, error) {
 	return sizes, nil
 }
 
-// details asks the server about a topic's partitions.
+// details asks the server for a topic's statistics, which cover each partition.
 func (c *Reader) details(ctx context.Context, t *Topic) (driver.TopicDetails, error) {
 	details, err := c.server.Topic(ctx, t.At)
 	switch {
@@ -63,6 +63,7 @@ func (c *Reader) details(ctx context.Context, t *Topic) (driver.TopicDetails, er
 	return details, err
 }
 
+// sizeCache holds the sizes of one topic's partitions.
 type sizeCache struct {
 	mu    sync.Mutex
 	at    time.Time

@@ -18,8 +18,8 @@ import (
 	"github.com/iggykafka/gateway/internal/util/tasks"
 )
 
-// Statistics are what the controller's last refresh has found, besides the topics. They change too
-// often for the journal.
+// Statistics are the counts and totals of the controller's last refresh. They change too often to be stored in the
+// journal, so a Subscriber gets them in the response to its call.
 type Statistics struct {
 	// Counts has the number of topics in each stream.
 	Counts map[string]int
@@ -27,7 +27,8 @@ type Statistics struct {
 	Totals map[uuid.UUID][2]int64
 }
 
-// ForSubscriber is the controller's side of SubscriberDeps.Refresh.
+// ForSubscriber handles a Subscriber's call in the controller; see SubscriberDeps.Refresh. It refreshes the catalog,
+// which publishes any changes, unless that has just happened.
 func (c *Catalog) ForSubscriber(ctx context.Context, withTotals bool) (Statistics, error) {
 	if err := c.Refresh(ctx, time.Now().Add(-missAge)); err != nil {
 		return Statistics{}, err
@@ -59,13 +60,13 @@ type SubscriberDeps struct {
 	Refresh func(ctx context.Context, withTotals bool) (Statistics, error)
 }
 
-// Subscriber is the topics that the controller has published. It writes nothing. A known topic is
-// served from memory, also while there is no controller. An unknown one counts as missing only
-// after the controller has confirmed that.
+// Subscriber gives a gateway the topics that the controller's Publisher has stored in the journal. It writes nothing. A
+// known topic is served from memory, even while there is no controller. An unknown one counts as missing only after the
+// controller has confirmed that.
 type Subscriber struct {
 	*Reader
 	deps SubscriberDeps
-	// loaded has the descriptions of the cached topics. It belongs to Load.
+	// loaded has the encoded descriptions from which the cached topics were built. Only Load uses it.
 	loaded map[uuid.UUID][]byte
 }
 
@@ -73,7 +74,8 @@ type Subscriber struct {
 func NewSubscriber(deps SubscriberDeps) *Subscriber {
 	s := &Subscriber{deps: deps, loaded: map[uuid.UUID][]byte{}}
 	s.Reader = newReader(deps.Server, deps.Tasks, func(ctx context.Context) error { return s.ask(ctx, false) })
-	// Changes arrive by themselves, but another gateway may have seen one a moment ago.
+	// The cache never gets too old, because Load brings every change. But a miss always needs a call to the controller:
+	// the client may have just learned of the topic from another gateway.
 	s.maxAge, s.missAge, s.failsFast = math.MaxInt64, 0, true
 	return s
 }
@@ -81,7 +83,7 @@ func NewSubscriber(deps SubscriberDeps) *Subscriber {
 // RefreshTotals brings the topics and their totals up to date.
 func (s *Subscriber) RefreshTotals(ctx context.Context) error { return s.ask(ctx, true) }
 
-// ask has the controller confirm the topics.
+// ask has the controller refresh its catalog, and waits until the cache has the result.
 func (s *Subscriber) ask(ctx context.Context, withTotals bool) error {
 	began := time.Now()
 	stats, err := s.deps.Refresh(ctx, withTotals)
@@ -97,9 +99,9 @@ func (s *Subscriber) ask(ctx context.Context, withTotals bool) error {
 	return nil
 }
 
-// Load follows changes of the journal's keys. It reads the topics whose description or assignments
-// are among them, or all topics if keys is nil. It passes them to update just before lookups see
-// them. It does no I/O, and calls must not overlap.
+// Load updates the cache after the given journal keys have changed. It reads the topics whose description or
+// assignments are among the keys, or all topics if keys is nil. It passes those topics to update just before lookups
+// see them. It does no I/O, and calls must not overlap.
 func (s *Subscriber) Load(keys []string, update func(Changes)) error {
 	_, unsaved := s.deps.Meta.Get(metastore.KeyUnsaved)
 	s.deps.Guard.ControllerUnsaved.Store(unsaved)
@@ -137,7 +139,8 @@ func (s *Subscriber) Load(keys []string, update func(Changes)) error {
 	return nil
 }
 
-// read returns the descriptions of the topics that keys concern, or of all. A missing one is nil.
+// read returns the encoded descriptions of the topics whose description or assignments are among keys, and with all, of
+// every topic. The value is nil for a topic that has no description.
 func (s *Subscriber) read(keys []string, all bool) map[uuid.UUID][]byte {
 	stored := map[uuid.UUID][]byte{}
 	for _, key := range keys {
@@ -150,7 +153,7 @@ func (s *Subscriber) read(keys []string, all bool) map[uuid.UUID][]byte {
 		for id := range s.loaded {
 			stored[id] = nil
 		}
-		for key := range s.deps.Meta.Scan(metastore.KeyAssignment) { // they precede a new topic's description
+		for key := range s.deps.Meta.Scan(metastore.KeyAssignment) { // a new topic has assignments before it has a description
 			p, _ := metastore.SplitTopicKey(key)
 			stored[p.Topic] = nil
 		}
