@@ -8,7 +8,8 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/journal"
 )
 
-// suffixBase follows a partition's key of KeyIncarnation, for its rewrite.Base.
+// suffixBase is the suffix of the key of a partition's rewrite.Base, which says where a rewrite has copied the
+// partition's older records. See keys.go for such suffixes.
 const suffixBase = "b"
 
 // BaseKey returns the key of a partition's base.

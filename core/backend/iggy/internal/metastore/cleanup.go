@@ -11,25 +11,30 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/message"
 )
 
-// Cleanup is what later leaders and operators need to know about the compaction of a partition and
-// the deletion of its segments.
+// Cleanup is the stored record of a partition's compaction, and of the deletion of its segments. It has what the
+// partition's next leader needs in order to continue, and what operators are told about problems.
 type Cleanup struct {
+	// Pin limits what a request to delete segments can remove; see package logstart.
 	logstart.Pin
-	// Missing is what the log has lost at its start, until an operator accepts that or the records are back.
+	// Missing describes records that the log has lost at its start. It stays set until an operator accepts the loss, or
+	// the records are back.
 	Missing logstart.Missing `json:"missing,omitzero"`
-	// Measured is the last measurement that a rewrite had to wait with.
+	// Measured is the last measurement of segments whose rewrite had to be put off. It is stored so that a new leader
+	// does not begin the wait again.
 	Measured Measured `json:"measured,omitzero"`
-	// Overrun is when messages that were still needed were last found deleted.
+	// Overrun is when the gateway last found that messages had been deleted although they were still needed.
 	Overrun time.Time `json:"overrun,omitzero"`
-	// Evicted is about when retention.bytes last removed live keys, although it counted hidden records.
+	// Evicted is about when retention.bytes last removed live keys while hidden records counted towards that limit.
 	Evicted time.Time `json:"evicted,omitzero"`
-	// Problem says in one word why compaction has been stopped or behind, if it is. Detail explains it.
+	// Problem says in one word why compaction has stopped or is behind, or is empty. Detail explains it, and Since is
+	// when it began.
 	Problem string    `json:"problem,omitempty"`
 	Detail  string    `json:"detail,omitempty"`
 	Since   time.Time `json:"since,omitzero"`
 }
 
-// Measured says that the first Count segments of a log that begins at First all end before End.
+// Measured says that the first Count segments of a log that begins at First all end before End. Iggy deletes segments
+// by count, so a rewrite needs this to know how many it may delete.
 type Measured struct {
 	First message.Position `json:"first"`
 	End   message.Position `json:"end"`
@@ -37,7 +42,8 @@ type Measured struct {
 	// Offset is the log end offset at End, and Appended the server's time of the message before it, in µs.
 	Offset   int64  `json:"offset"`
 	Appended uint64 `json:"appended"`
-	// Rolled is true if the last of the segments was filled for a deadline.
+	// Rolled is true if the gateway filled the last of the segments with padding, to meet a deadline for erasing a
+	// value.
 	Rolled bool `json:"rolled,omitempty"`
 }
 
@@ -47,7 +53,7 @@ const overrunReported = 7 * 24 * time.Hour
 // RecentlyOverrun reports whether operators are still warned of Overrun.
 func (c Cleanup) RecentlyOverrun(now time.Time) bool { return now.Sub(c.Overrun) < overrunReported }
 
-// ReadCleanup returns a partition's value. A corrupt one counts as none: the next deletion stores the pin again.
+// ReadCleanup returns a partition's Cleanup. A corrupt value counts as none: the next deletion stores the pin again.
 func ReadCleanup(view journal.View, p backend.Partition) (c Cleanup) {
 	if value, ok := view.Get(PartitionKey(KeyIncarnation, p) + suffixCleanup); ok && json.Unmarshal(value, &c) != nil {
 		return Cleanup{}
@@ -55,7 +61,8 @@ func ReadCleanup(view journal.View, p backend.Partition) (c Cleanup) {
 	return c
 }
 
-// CleanupChanges returns the changes that store the effect of change on a partition's value.
+// CleanupChanges applies change to a partition's Cleanup, and returns the changes that store the result. It returns
+// none if change has no effect.
 func CleanupChanges(view journal.View, p backend.Partition, change func(*Cleanup)) []journal.Change {
 	before := ReadCleanup(view, p)
 	after := before
@@ -66,7 +73,8 @@ func CleanupChanges(view journal.View, p backend.Partition, change func(*Cleanup
 	return []journal.Change{{Key: PartitionKey(KeyIncarnation, p) + suffixCleanup, Value: value}}
 }
 
-// ChangeCleanup stores those changes. It sends no request if there are none. change must be repeatable.
+// ChangeCleanup applies change to a partition's Cleanup, and stores the result. It sends no request if change has no
+// effect. It may call change twice.
 func (s *Store) ChangeCleanup(ctx context.Context, p backend.Partition, change func(*Cleanup)) error {
 	changes := func() []journal.Change { return CleanupChanges(s, p, change) }
 	if changes() == nil {

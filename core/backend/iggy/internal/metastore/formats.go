@@ -10,7 +10,10 @@ import (
 	"github.com/iggykafka/gateway/internal/storage/format"
 )
 
-// formats has the values with a version, by prefix. Those of KeyEntry depend on their kind.
+// After a rollback, or during a rolling upgrade, the journal may hold values that a newer release has written. This
+// file recognizes them by their versions, so that the gateway stops instead of misreading them.
+
+// formats has the format of each versioned value, by key prefix. The formats under KeyEntry depend on the entry's kind.
 var formats = map[string]format.Format{
 	KeyTopic:        format.TopicEntry,
 	KeyConfigs:      format.TopicConfigs,
@@ -31,14 +34,14 @@ var formats = map[string]format.Format{
 	KeyPin:          format.Pin,
 }
 
-// suffixFormats has those whose keys continue a partition's key of KeyIncarnation.
+// suffixFormats has the formats of the values under KeyIncarnation, by the suffix after the partition.
 var suffixFormats = map[string]format.Format{
 	suffixLineage: format.Lineage, suffixMarker: format.DeferredMarker, suffixBatchEnd: format.BatchEnd, suffixLost: format.LostMarkers,
 	suffixHoles: format.Holes, suffixProducer: format.SavedProducer, suffixBase: format.Base, suffixCleanup: format.Cleanup,
 }
 
-// CheckFormat returns an error that names the value if a newer version has written it.
-// Group states are opaque here. The coordinator that saved them checks them.
+// CheckFormat returns an error that names the value if a newer release has written it in a format that this one cannot
+// read. Group states are opaque here; the coordinator that saved them checks them.
 func CheckFormat(key string, value []byte) error {
 	kind, rest, _ := strings.Cut(key, "/")
 	if kind+"/" == KeyEntry {

@@ -50,14 +50,14 @@ func (g *Groups) exists(p backend.Partition) bool {
 	return exists
 }
 
-// kept reports whether a partition's topic has disappeared, and may return. A transaction that
-// commits meanwhile must not lose its offsets.
+// kept reports whether a partition's topic has disappeared without proof of its deletion, so that it may return. Its
+// offsets are still stored then, because a transaction that commits meanwhile must not lose them.
 func (g *Groups) kept(p backend.Partition) bool {
 	return p.Index >= 0 && !g.exists(backend.Partition{Topic: p.Topic}) && g.store.HasTopic(p.Topic)
 }
 
-// CommitOffsets stores all commits atomically. If the journal is full, it returns
-// backend.ErrTooLarge for a new partition or for longer metadata.
+// CommitOffsets stores all commits atomically. If the journal is full, it returns backend.ErrTooLarge for a commit that
+// would make it grow: the group's first offset in a partition, or one with longer metadata.
 func (g *Groups) CommitOffsets(ctx context.Context, group string, commits []backend.Commit) error {
 	g.store.committing.RLock()
 	defer g.store.committing.RUnlock()
@@ -92,7 +92,7 @@ func (g *Groups) offsetChanges(ctx context.Context, group string, commits []back
 		}
 		key := offsetKey(group, c.Partition)
 		before, known := g.store.Get(key)
-		if c.Offset < 0 {
+		if c.Offset < 0 { // a negative offset deletes the committed one
 			if known {
 				changes = append(changes, journal.Change{Key: key})
 			}
@@ -196,8 +196,8 @@ func (g *Groups) EachGroup(ctx context.Context, visit func(group string, state [
 	return nil
 }
 
-// SaveGroup stores a group's state, or deletes it if nil. It commits a deletion even if
-// there is no state, because an earlier call may still be in flight.
+// SaveGroup stores a group's state, or deletes it if state is nil. It commits a deletion even if the journal shows no
+// state, because an earlier call that stores one may still be in flight.
 func (g *Groups) SaveGroup(ctx context.Context, group string, state []byte) error {
 	if len(state) > backend.MaxGroupState {
 		return fmt.Errorf("%w: the state of group %q has %d bytes, limit %d", backend.ErrTooLarge, group, len(state), backend.MaxGroupState)
@@ -227,7 +227,8 @@ func (g *Groups) findExpired(group string, before time.Time, keep func(topic str
 	for p, value := range g.stored(group, nil) {
 		topic, exists := g.topics.TopicOf(p)
 		if !exists {
-			// It is removed with its topic. While that may return, the group has to stay too.
+			// Such an offset does not expire, but is removed with its topic. If the topic may return, the offset counts
+			// as left, so that the group stays too.
 			if _, asked := kept[p.Topic]; !asked {
 				kept[p.Topic] = g.kept(p)
 			}

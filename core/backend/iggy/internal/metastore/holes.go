@@ -11,17 +11,18 @@ import (
 
 // Hole is a run of a partition's messages that Iggy does not return, although clients may have seen them.
 type Hole struct {
-	// First and Next are its positions.
+	// First is the position of its first message, and Next the position after its last.
 	First message.Position `json:"first"`
 	Next  message.Position `json:"next"`
-	// From and To are its offsets. To is 0 until they are known, and backend.UnknownEnd if only From is.
+	// From is its first Kafka offset, and To the offset after its last. To is 0 while neither is known, and
+	// backend.UnknownEnd if only From is.
 	From int64 `json:"from"`
 	To   int64 `json:"to,omitempty"`
-	// Accepted is true if its records are given up. Otherwise readers wait for them.
+	// Accepted is true if the loss of its records has been accepted, so that readers skip them. Otherwise readers wait.
 	Accepted bool `json:"accepted,omitempty"`
 }
 
-// Offsets describes them for an operator.
+// Offsets describes the hole's offsets for an operator.
 func (h Hole) Offsets() string {
 	if h.To == backend.UnknownEnd {
 		return fmt.Sprintf("from %d on", h.From)

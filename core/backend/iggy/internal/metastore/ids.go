@@ -15,7 +15,8 @@ import (
 // idBlock is the number of producer ids that one commit reserves.
 const idBlock = 1000
 
-// ClusterID returns the cluster id. It creates one if the journal has none, which means that it is new.
+// ClusterID returns the cluster ID. If the journal has none, it is a new journal. ClusterID then creates the ID, and
+// stores KeyRewriting with it.
 func (s *Store) ClusterID(ctx context.Context) (string, error) {
 	if v, ok := s.Get(KeyCluster); ok {
 		return string(v), nil
@@ -27,8 +28,9 @@ func (s *Store) ClusterID(ctx context.Context) (string, error) {
 
 // ProducerIDs allocates producer ids. It is safe for concurrent use.
 //
-// An id is the sum of a random salt, which each gateway process chooses, and a number from the
-// journal. Package producerid explains why the number alone is not enough.
+// An ID is the sum of a random salt, which each gateway process chooses, and a number from the journal. Package
+// producerid explains why the number alone is not enough. The numbers are reserved in blocks, so that few calls need a
+// commit.
 type ProducerIDs struct {
 	store     *Store
 	lock      *semaphore.Weighted

@@ -13,7 +13,9 @@ import (
 	"github.com/iggykafka/gateway/internal/storage/format"
 )
 
-// The journal's keys and key prefixes. Each comment has the rest of the key, and the value.
+// These are the journal's keys and key prefixes. In each comment, the part before the arrow is what follows the prefix
+// in the key, and the part after it is the value. "topic" is a topic ID of 16 bytes, "partition" an index of 4 bytes,
+// and "0" a zero byte.
 const (
 	KeyCluster   = "cluster"   // → cluster id
 	KeyRewriting = "rewriting" // → the byte 1; a release that can rewrite topics has created the journal
@@ -55,8 +57,9 @@ const (
 	KeyTransactions = "i/" // topic, partition → TransactionCheckpoint
 	KeyAborted      = "a/" // topic, partition, first offset → producer id and marker offset
 
-	// keyNeedsTransactions exists once a log may hold transactions. The first release ignores
-	// unknown keys, but does not start with a topic entry that it cannot read.
+	// keyNeedsTransactions exists once a log may hold transactions. It keeps the first release, which has no
+	// transactions, from using the journal. That release ignores unknown keys, but does not start with a topic entry
+	// that it cannot read, so this key poses as one.
 	keyNeedsTransactions = KeyTopic + "transactions: upgrade the gateway"
 )
 
@@ -72,19 +75,20 @@ func PartitionKey(prefix string, p backend.Partition) string {
 	return string(binary.BigEndian.AppendUint32([]byte(TopicKey(prefix, p.Topic)), uint32(p.Index)))
 }
 
-// These follow a partition's key of KeyIncarnation. Release 0.4.0 does not know them, but it removes
-// such keys with their topic, and takes them only from the partition's leader.
+// Newer values of a partition have no prefix of their own. Their keys are the partition's key under KeyIncarnation,
+// plus one of these suffixes. Release 0.4.0 does not know the values, but this way it still removes them with their
+// topic, and as a controller accepts them only from the partition's leader.
 const (
 	suffixLineage  = "l" // → the messages by which the log is recognized, and a loss that nobody has accepted
 	suffixMarker   = "m" // producer id → a transaction marker that waits for the topic to return
 	suffixLost     = "t" // → the outcomes of transactions whose markers an accepted loss may include
 	suffixHoles    = "d" // → the runs of messages that Iggy cannot read
-	suffixCleanup  = "c" // → its pin, and what keeps compaction from freeing its disk space
+	suffixCleanup  = "c" // → Cleanup
 	suffixProducer = "p" // producer id → its last batches, which retention may have deleted
 )
 
-// declaredKey returns the key of those of Iggy's topic configs that a client has declared. Releases up to
-// 0.8.0 do not know it, but they remove it with its topic.
+// declaredKey returns the key that stores which of topicconfig.Format and topicconfig.Rewrite a client has set on a
+// topic. Releases up to 0.8.0 do not know the key, but its prefix makes them remove it with its topic.
 func declaredKey(id uuid.UUID) string { return TopicKey(KeyFormat, id) + "d" }
 
 // LostMarkersKey returns the key of a partition's list of txnindex.Loss.
@@ -93,8 +97,8 @@ func LostMarkersKey(p backend.Partition) string { return PartitionKey(KeyIncarna
 // LineageKey returns the key of a partition's logend.Lineage.
 func LineageKey(p backend.Partition) string { return PartitionKey(KeyIncarnation, p) + suffixLineage }
 
-// SplitTopicKey returns the topic that a key is removed with, and its partition, whose Index is
-// -1 for a key of the whole topic. ok is false for other keys, and for committed offsets.
+// SplitTopicKey returns the topic and the partition to which a key belongs. p.Index is -1 for a key of the whole topic.
+// ok is false unless the key has one of topicPrefixes, so it is false for committed offsets.
 func SplitTopicKey(key string) (p backend.Partition, ok bool) {
 	const prefix, id = len(KeyEnd), len(uuid.UUID{})
 	if len(key) < prefix+id || !slices.Contains(topicPrefixes, key[:prefix]) {
@@ -115,14 +119,15 @@ func TopicDeletions(view journal.View, id uuid.UUID) (changes []journal.Change) 
 	return changes
 }
 
-// Cached reports whether members cache a key, because not only the controller needs it.
+// Cached reports whether the members of several active gateways cache a key. They cache all but the offsets, groups and
+// transactions, which only the controller's coordinators use.
 func Cached(key string) bool {
 	return !strings.HasPrefix(key, KeyOffset) && !strings.HasPrefix(key, KeyGroup) &&
 		!strings.HasPrefix(key, KeyEntry+format.KindTransaction+"\x00")
 }
 
-// PendingKey holds a topic's configs from before its creation until it has a TopicEntry.
-// A topic that is created just before a crash therefore keeps its configs.
+// PendingKey returns the key that holds a topic's configs from just before its creation until it has a TopicEntry. A
+// topic that is created just before a crash therefore keeps its configs.
 func PendingKey(t driver.Topic) string { return KeyPending + t.Stream + "\x00" + t.Name }
 
 // EntryPrefix returns the prefix of the entries of a kind.

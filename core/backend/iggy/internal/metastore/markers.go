@@ -9,7 +9,8 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/journal"
 )
 
-// deferredMarker is the stored form of a transaction marker that waits for its topic.
+// deferredMarker is the stored form of a transaction marker that could not be written, because its topic has
+// disappeared. The marker waits in the journal, and is written if the topic returns.
 type deferredMarker struct {
 	ProducerID          int64 `json:"producer_id"`
 	ProducerEpoch       int16 `json:"producer_epoch"`
@@ -18,8 +19,9 @@ type deferredMarker struct {
 	EpochPerTransaction bool  `json:"epoch_per_transaction"`
 }
 
-// DeferMarker stores a marker, unless an earlier one of its producer waits. That one ends the only
-// transaction that can have records in the partition.
+// DeferMarker stores a marker until its topic returns. It does nothing if a marker of the same producer is already
+// waiting for the partition. The producer's later transactions cannot have written to the absent topic, so only the
+// first marker has records to end.
 func (s *Store) DeferMarker(ctx context.Context, m backend.Marker) error {
 	key := string(binary.BigEndian.AppendUint64([]byte(PartitionKey(KeyIncarnation, m.Partition)+suffixMarker), uint64(m.ProducerID))) // #nosec G115 -- only a key
 	if _, waiting := s.Get(key); waiting {

@@ -62,7 +62,7 @@ func Open(j Journal, timeout time.Duration) (*Store, error) {
 	return &Store{Journal: j, timeout: timeout}, nil
 }
 
-// Through returns a store that reaches the same journal through j.
+// Through returns a store that reaches the same journal through j, which is usually a wrapper of s.Journal.
 func (s *Store) Through(j Journal) *Store { return &Store{Journal: j, timeout: s.timeout} }
 
 // WithTimeout limits a context to the time that a client may wait for a commit. That is longer
@@ -98,7 +98,8 @@ func Deletions(view journal.View, prefixes ...string) (changes []journal.Change)
 	return changes
 }
 
-// inChunks makes changes in commits of limited size. Only the first can fail with a definite error.
+// inChunks commits changes in chunks of limited size. If a chunk after the first fails, the error is
+// backend.ErrOutcomeUnknown, because some of the changes have been made.
 func inChunks(changes []journal.Change, commit func([]journal.Change) error) error {
 	for begun := false; len(changes) > 0; begun = true {
 		n := 0

@@ -9,12 +9,13 @@ import (
 	"github.com/iggykafka/gateway/core/backend/producerstate"
 )
 
-// savedProducer is the stored form of a producer's last batches.
+// savedProducer is the stored form of an idempotent producer's last batches in a partition. The gateway normally finds
+// those in the log. It saves them so that it still recognizes a retry after retention has deleted them.
 type savedProducer struct {
 	ID    int64 `json:"id"`
 	Epoch int16 `json:"epoch"`
 	Seen  int64 `json:"seen"`
-	// Sent has the first sequence, the last sequence and the offset of each.
+	// Sent has the first sequence number, the last sequence number and the offset of each batch.
 	Sent [][3]int64 `json:"sent"`
 }
 
@@ -23,7 +24,7 @@ func ProducerPrefix(p backend.Partition) string {
 	return PartitionKey(KeyIncarnation, p) + suffixProducer
 }
 
-// ProducerKey returns the key of one of them.
+// ProducerKey returns the key of one saved producer.
 func ProducerKey(p backend.Partition, id int64) string {
 	return string(binary.BigEndian.AppendUint64([]byte(ProducerPrefix(p)), uint64(id))) // #nosec G115 -- only a key
 }

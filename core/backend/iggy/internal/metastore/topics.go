@@ -17,8 +17,8 @@ import (
 	"github.com/iggykafka/gateway/core/topicconfig"
 )
 
-// Slot is a topic's number in its stream. It survives a rename, and Iggy reuses it after
-// the topic is deleted.
+// Slot is where a topic is in Iggy: the name of its stream, and its numeric ID in that stream. The number stays when
+// the topic is renamed, and Iggy reuses it after the topic is deleted.
 type Slot struct {
 	Stream string
 	Number uint32
@@ -31,8 +31,9 @@ func (s Slot) key() string {
 // keptStream begins the Stream of a KeptSlot. It is not UTF-8, so no stream has such a name.
 const keptStream = "\xff"
 
-// KeptSlot is where the entry of a topic waits that is no longer in its slot. Every release keeps
-// the state of topics in streams that it does not serve.
+// KeptSlot returns the slot in which the entry of an absent topic is stored, in case the topic returns. It names a
+// stream that cannot exist. That is safe with earlier releases too, because every release keeps the state of topics in
+// streams that it does not serve.
 func KeptSlot(id uuid.UUID, number uint32) Slot { return Slot{keptStream + id.String(), number} }
 
 // TopicEntry ties a Kafka topic id to the Iggy topic in a Slot.
@@ -44,7 +45,7 @@ type TopicEntry struct {
 	// Run is the driver.RunID of the server process that reported Created.
 	Run string `json:"run,omitempty"`
 
-	// Release 0.4.0 ignores the rest, and drops it when it rewrites an entry.
+	// Release 0.4.0 ignores the fields below, and drops them when it rewrites an entry.
 
 	// Name is the topic's name in Iggy as last seen.
 	Name string `json:"name,omitempty"`
@@ -72,7 +73,7 @@ func ReadTopicEntries(view journal.View) (map[Slot]TopicEntry, error) {
 	return all, nil
 }
 
-// HasTopic reports whether an entry has the id. It reads all of them.
+// HasTopic reports whether a topic entry has the ID, unless RemoveTopics is removing that topic. It scans all entries.
 func (s *Store) HasTopic(id uuid.UUID) bool {
 	text := []byte(`"id":"` + id.String())
 	for _, value := range s.Scan(KeyTopic) {
@@ -130,7 +131,7 @@ func SetOverrides(id uuid.UUID, overrides map[string]string) journal.Change {
 	return change
 }
 
-// SetPending returns the change that announces the creation of a topic with its overrides.
+// SetPending returns the change that stores the overrides of a topic that is about to be created; see PendingKey.
 func SetPending(t driver.Topic, overrides map[string]string) journal.Change {
 	return journal.Change{Key: PendingKey(t), Value: encodeOverrides(overrides)}
 }
@@ -163,8 +164,8 @@ func ReadFormat(view journal.View, id uuid.UUID) (string, error) {
 	return "", Corrupt(key)
 }
 
-// Declared returns what SetDeclared has stored. That does not affect the topic's records, so a damaged
-// value counts as none.
+// Declared returns what SetDeclared has stored for a topic. The value does not affect the topic's records, so a corrupt
+// one counts as none.
 func (s *Store) Declared(id uuid.UUID) map[string]string {
 	declared, _ := s.Overrides(declaredKey(id))
 	return declared
@@ -179,13 +180,15 @@ func (s *Store) SetDeclared(id uuid.UUID, declared map[string]string) []journal.
 	return []journal.Change{{Key: declaredKey(id), Value: encodeOverrides(declared)}}
 }
 
-// RaiseVersion returns the changes that must be stored before a topic has these overrides, which
-// include its topicconfig.Format.
+// RaiseVersion returns the changes that must be stored before a topic has these overrides, which include its
+// topicconfig.Format. The first topic in the batch format, and the first rewritten topic, each raise the journal's
+// version. That stops earlier releases, which would misread such a topic.
 func (s *Store) RaiseVersion(overrides map[string]string) (changes []journal.Change) {
 	raise := func(key string, needed bool) {
 		if _, raised := s.Get(key); needed && !raised {
-			// A member gets values from its controller, perhaps before it reads the journal's record. To an
-			// older release, this one is a topic entry of a newer version, so its cache stops here.
+			// The key makes the journal write records of a newer version. But a member may get the change from its
+			// controller before it reads such a record. To an older release, this value looks like a topic entry of a
+			// newer version, so that member's cache refuses it too.
 			changes = append(changes, journal.Change{Key: key, Value: []byte("v2:")})
 		}
 	}
@@ -201,7 +204,8 @@ func raisesVersion(key string) bool {
 // RemoveTopics removes everything that is stored under the ids of deleted topics, and then
 // the entries in the given slots. The catalog must not list the topics any more.
 func (s *Store) RemoveTopics(ctx context.Context, ids map[uuid.UUID]bool, slots []Slot) error {
-	// Wait for offset commits that still saw the topics.
+	// An offset commit that began while the catalog still listed the topics could store keys after their removal.
+	// Taking the lock waits for such commits.
 	s.committing.Lock()
 	s.removing.Store(&ids)
 	s.committing.Unlock()
@@ -210,7 +214,7 @@ func (s *Store) RemoveTopics(ctx context.Context, ids map[uuid.UUID]bool, slots 
 	for id := range ids {
 		changes = append(changes, TopicDeletions(s, id)...)
 	}
-	for _, slot := range slots { // last, because a retry finds the rest through them
+	for _, slot := range slots { // last, so that a retry after a failure still finds the topics
 		changes = append(changes, DeleteTopicEntry(slot))
 	}
 	return s.CommitAll(ctx, changes)

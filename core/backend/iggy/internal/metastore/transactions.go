@@ -32,8 +32,8 @@ func SetTransactions(p backend.Partition, c TransactionCheckpoint) journal.Chang
 	return journal.Change{Key: PartitionKey(KeyTransactions, p), Value: value}
 }
 
-// RequireTransactions returns the change that stops gateways without transactions from using
-// the journal, unless the journal has it. They would serve aborted records as committed.
+// RequireTransactions returns the change that keeps releases without transactions from using the journal, or nil if
+// that is already stored. Those releases would serve aborted records as committed.
 func (s *Store) RequireTransactions() []journal.Change {
 	if _, ok := s.Get(keyNeedsTransactions); ok {
 		return nil
@@ -66,8 +66,8 @@ func (s *Store) Transactions(p backend.Partition) (c TransactionCheckpoint, abor
 	return c, aborted, true, nil
 }
 
-// DiffAborted returns what makes the journal hold exactly the given aborted transactions of a
-// partition: those to store, and the first offsets of those to delete.
+// DiffAborted compares a partition's stored aborted transactions with want. It returns the transactions to store, and
+// the first offsets of those to delete.
 func (s *Store) DiffAborted(p backend.Partition, want []backend.AbortedTransaction) (added []backend.AbortedTransaction, removed []int64) {
 	stored, prefix := map[int64]backend.AbortedTransaction{}, PartitionKey(KeyAborted, p)
 	for key, value := range s.Scan(prefix) {
@@ -104,7 +104,8 @@ func ChangeAborted(p backend.Partition, added []backend.AbortedTransaction, remo
 	return changes
 }
 
-// decodeAborted sets FirstOffset even if only the value is corrupt.
+// decodeAborted decodes an aborted transaction from the end of its key, which is its first offset, and its value. If
+// only the value is corrupt, the result still has FirstOffset.
 func decodeAborted(first string, value []byte) (a backend.AbortedTransaction, ok bool) {
 	if len(first) != 8 {
 		return a, false
