@@ -78,7 +78,7 @@ func requireIggyStarts(t *testing.T, version, variables string) {
 }
 
 func TestIggyEnvironments(t *testing.T) {
-	for version, page := range map[string]string{"0.8": "../core/backend/iggy/IGGY-0.8.md", "0.9": "../docs/tasks/run-on-iggy.md"} {
+	for version, page := range map[string]string{"0.8": "../docs/reference/iggy-0.8.md", "0.9": "../docs/tasks/run-on-iggy.md"} {
 		requireIggyStarts(t, version, deployFile(t, "production/iggy-"+version+".env"))
 		command := regexp.MustCompile(`(?s)docker run .*? apache/iggy:` + regexp.QuoteMeta(version)).FindString(deployFile(t, page))
 		requireIggyStarts(t, version, command)

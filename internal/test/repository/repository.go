@@ -75,6 +75,5 @@ func OperatorPages(t testing.TB) []string {
 	return append(ManualPages(t), "CONTRIBUTING.md", "CHANGELOG.md", "clienttest/README.md", "clienttest/cli/README.md",
 		"clienttest/simulation/README.md", "bench/README.md", "admin/console/README.md", "internal/storage/format/README.md",
 		"ARCHITECTURE.md", "coordinator/README.md", "core/handler/README.md", "internal/test/README.md",
-		"internal/test/repository/README.md", "scripts/README.md", "internal/replication/README.md",
-		"core/backend/iggy/CLUSTERS.md", "core/backend/iggy/IGGY-0.8.md", "core/backend/iggy/PRERELEASE.md")
+		"internal/test/repository/README.md", "scripts/README.md", "internal/replication/README.md")
 }
