@@ -169,7 +169,7 @@ func checkCopy(t *testing.T, binary string) {
 
 // The original has records of two versions, of which the older one is soft-deleted.
 func checkValidatedCopy(t *testing.T, binary string) {
-	s, page := newSession(t, binary, "--plugins.schemaregistry.topics=orders-copy"), copyRecipe(t)
+	s, page := newSession(t, binary, "--plugins.schemaregistry.topics=orders-*"), copyRecipe(t)
 	s.liveIn("orders", "")
 	s.must("kafka-gateway schemas delete orders-value --version 1")
 	// The fixture's empty value has no schema, so a validated topic could not have it.
@@ -178,9 +178,9 @@ func checkValidatedCopy(t *testing.T, binary string) {
 	s.must(fmt.Sprintf("kafka-gateway topics trim orders --partitions %d --before %d", invalid.Partition, invalid.Offset+1))
 	want := withoutOffsets(s.records("orders"))
 
-	_, err := s.try(page.Block(t, "produce orders-copy"))
+	// The gateway remembers a rejection for a second, so the attempt without a subject goes to another topic.
+	_, err := s.try(replace(t, page.Block(t, "produce orders-copy"), "orders-copy", "orders-early"))
 	require.ErrorContains(t, err, "INVALID_RECORD", "the copy needs its subject first")
-	s.must("kafka-gateway topics delete orders-copy")
 
 	versions := strings.Fields(s.must(inline(t, page, "schemas list") + " --json | jq '.[].version'"))
 	require.Equal(t, []string{"1", "2"}, versions)
