@@ -19,15 +19,15 @@ import (
 )
 
 const (
-	// lookInterval is the time between polls for activity of the owner.
-	lookInterval = 250 * time.Millisecond
-	// tellAfter is how long await waits before it logs the reason.
-	tellAfter = time.Second
-	// goneLooks is how many consecutive polls must show the owner disconnected.
-	goneLooks = 2
-	// maxMoves limits how often acquire restarts because the generations changed.
-	maxMoves = 20
-	// quietAttempts may fail before acquire logs the error. They take a few seconds.
+	// ownerPollInterval is the time between polls of the log, while await waits for the owner.
+	ownerPollInterval = 250 * time.Millisecond
+	// logWaitAfter is how long await waits before it logs the reason.
+	logWaitAfter = time.Second
+	// disconnectedPolls is how many times in a row the server must list none of the owner's connections.
+	disconnectedPolls = 2
+	// maxRestarts limits how often acquire restarts because the generations changed.
+	maxRestarts = 20
+	// quietAttempts is how many attempts may fail before acquire logs the error. They take a few seconds.
 	quietAttempts = 12
 )
 
@@ -37,15 +37,16 @@ const lossRemedy = "restore Iggy's data from a backup, or start once with iggy.a
 // errMoved means that the generations changed while they were being read.
 var errMoved = errors.New("the journal's generations keep changing")
 
-// acquirer finds the current generation, waits until its lease is free, and claims it. It is discarded
-// once the journal is open.
+// acquirer does the work of Open: it finds the current generation, waits until its lease is free, and claims
+// it. Meanwhile the owner may start a new generation, and other gateways may claim the lease too. An attempt
+// that notices such a change fails, and the next one begins again from the list of generations.
 type acquirer struct {
 	opts    Options
 	stream  *stream
 	holder  *holder
 	standby lease.Standby
 
-	lessDurable map[uint64]bool // generations that are less durable than a new one
+	lessDurable map[uint64]bool // by generation: its topic is less durable than a new one would be
 	claimed     *topicLog       // the last log that may have our claim
 	witness     witness
 }
@@ -60,9 +61,9 @@ func acquire(ctx context.Context, s *stream, h *holder, opts Options) (*topicLog
 	return a.claimed, nil
 }
 
-// run repeats attempt until it succeeds, or its error is final.
+// run repeats attempt until it succeeds, ctx ends, or an error shows that further attempts are useless.
 func (a *acquirer) run(ctx context.Context) error {
-	moves, stuck := 0, rate.Sometimes{Interval: time.Minute}
+	restarts, stuck := 0, rate.Sometimes{Interval: time.Minute}
 	for attempt := 0; ; attempt++ {
 		err := a.attempt(ctx)
 		if errors.Is(err, errShort) {
@@ -73,11 +74,11 @@ func (a *acquirer) run(ctx context.Context) error {
 		case err == nil:
 			return nil
 		case a.opts.Standby && (errors.Is(err, errResync) || errors.As(err, &owned)):
-			moves, attempt = 0, 0
+			restarts, attempt = 0, 0
 		case errors.As(err, &owned), errors.As(err, new(refusal)), errors.Is(err, backend.ErrStorage), driver.Code(err) == ierror.UnauthorizedCode:
 			return err
 		case errors.Is(err, errMoved), errors.Is(err, errShort), errors.Is(err, errGone), errors.Is(err, errFenced), notFound(err):
-			if moves++; moves == maxMoves {
+			if restarts++; restarts == maxRestarts {
 				return fmt.Errorf("%w: %w", backend.ErrStorage, err)
 			}
 		}
@@ -90,7 +91,7 @@ func (a *acquirer) run(ctx context.Context) error {
 	}
 }
 
-// attempt is one try of acquire. Nothing is deleted before the lease is held.
+// attempt tries once to become the owner. It schedules other generations for deletion only after its claim.
 func (a *acquirer) attempt(ctx context.Context) error {
 	if _, err := a.stream.server.EnsureStream(ctx, a.opts.Stream); err != nil {
 		return err
@@ -114,7 +115,7 @@ func (a *acquirer) attempt(ctx context.Context) error {
 		return err
 	}
 	a.claimed = l
-	if err := a.newest(ctx, l); err != nil {
+	if err := a.checkNewest(ctx, l); err != nil {
 		return err
 	}
 	return a.activate(ctx, l)
@@ -139,7 +140,9 @@ func (a *acquirer) takeOver(ctx context.Context, l *topicLog) error {
 		a.claimed, a.holder.inherited = l, max(a.holder.inherited, l.state.version)
 		began := time.Now()
 		if err := a.holder.claim(ctx, l); err != nil {
-			if a.opts.PeerAddress != "" && errors.As(err, new(*OwnedError)) { // a member's lease cannot wait for a replay
+			if a.opts.PeerAddress != "" && errors.As(err, new(*OwnedError)) {
+				// Another active gateway has claimed first, and is the controller. This gateway has to renew its
+				// own lease with that one soon, so it goes on following the log instead of replaying it.
 				if a.noteOwner(l.state, began); l.skips == 0 {
 					continue
 				}
@@ -152,16 +155,17 @@ func (a *acquirer) takeOver(ctx context.Context, l *topicLog) error {
 	return nil
 }
 
-// activate writes what a claimed log needs before its first commit: a mark that the former owner has left
-// out, and a renewal of a timed lease.
+// activate writes what a claimed log needs before its first commit. That is the mark, if the former owner
+// stopped before it could write that, and a renewal, if the lease is a timed one.
 func (a *acquirer) activate(ctx context.Context, l *topicLog) error {
 	if !l.state.marked {
 		if err := a.holder.append(ctx, l, newEntry(record{kind: kindMark})); err != nil {
 			return err
 		}
 	}
-	// The claim may be from an earlier attempt. While writes are slow, a recent one is left for the first
-	// commit to renew, because the members' leases are running out.
+	// The claim may be from an earlier attempt, and so may be old. But while writes are slow, a renewal would
+	// delay the start, during which the other active gateways cannot renew their leases. If the claim is
+	// recent, the first commit then serves as the renewal.
 	if a.opts.LeaseTime > 0 && (a.holder.pace.slowWrite(time.Now()) == 0 || !a.holder.held.GrantedWithin(a.opts.LeaseTime/4)) {
 		if err := a.holder.grant(ctx, l, append(a.holder.propose(l), a.holder.renewEntry(ctx))...); err != nil {
 			return err
@@ -204,7 +208,7 @@ func (a *acquirer) find(ctx context.Context) (*topicLog, error) {
 			return nil, err
 		}
 		if l.state.marked {
-			return a.follow(ctx, l)
+			return a.followSeals(ctx, l)
 		}
 		if n == 1 && len(numbers) == 1 && l.state.last == none {
 			if err := l.checkUnused(); err != nil && !a.opts.AcceptLoss {
@@ -222,10 +226,12 @@ func (a *acquirer) find(ctx context.Context) (*topicLog, error) {
 	return a.replay(ctx, 1)
 }
 
-// follow moves on to the successor of a sealed generation. That is needed after
-// a crash between the seal and the mark, or if the server has lost the mark. A successor that
-// has also lost a part of its initial content gets that from its predecessor.
-func (a *acquirer) follow(ctx context.Context, l *topicLog) (*topicLog, error) {
+// followSeals returns l, or the last of its successors if l is sealed. A marked generation has an unmarked successor
+// if the owner crashed between the seal and the mark, or if the server has lost the mark.
+//
+// If the server has also lost a part of that successor's initial content, that is an error. With Options.AcceptLoss,
+// the successor gets the content of the last complete generation instead.
+func (a *acquirer) followSeals(ctx context.Context, l *topicLog) (*topicLog, error) {
 	whole := l
 	for l.state.sealed > l.number() {
 		next, err := a.replay(ctx, l.state.sealed)
@@ -248,6 +254,7 @@ func (a *acquirer) follow(ctx context.Context, l *topicLog) (*topicLog, error) {
 	return l, nil
 }
 
+// replay reads a generation from its beginning.
 func (a *acquirer) replay(ctx context.Context, number uint64) (*topicLog, error) {
 	l := a.stream.open(number)
 	l.follower = a.opts.Follower
@@ -260,26 +267,26 @@ func (a *acquirer) replay(ctx context.Context, number uint64) (*topicLog, error)
 	return l, l.replay(ctx, nil)
 }
 
-// await returns when the lease is free: it was released, or its owner is
-// disconnected or has been silent for a TTL.
+// await is how a gateway that is no standby waits for the lease. It returns nil once the owner has released
+// the lease, has disconnected, or has been silent until its lease expired. It returns *OwnedError if the owner writes.
 func (a *acquirer) await(ctx context.Context, l *topicLog) error {
-	s, start, gone, told := l.state, time.Now(), 0, false
+	s, start, gone, logged := l.state, time.Now(), 0, false
 	for s.last != none && !s.released && time.Since(start) < a.expiry(s.lease) {
 		if departed(ctx, a.stream.caps.Peers, s.lease.addresses) {
 			gone++
 		} else {
 			gone = 0
 		}
-		if gone == goneLooks {
+		if gone == disconnectedPolls {
 			a.opts.Log.Info("the journal's previous owner has disconnected", zap.String("host", s.lease.Host), zap.Int("pid", s.lease.PID))
 			return nil
 		}
-		if !told && time.Since(start) >= tellAfter {
-			told = true
+		if !logged && time.Since(start) >= logWaitAfter {
+			logged = true
 			a.opts.Log.Info("waiting for the journal's previous owner to disconnect or time out", zap.String("host", s.lease.Host),
 				zap.Int("pid", s.lease.PID), zap.Duration("at_most", a.expiry(s.lease)))
 		}
-		if err := backoff.Sleep(ctx, lookInterval); err != nil {
+		if err := backoff.Sleep(ctx, ownerPollInterval); err != nil {
 			return err
 		}
 		before := s.last
@@ -297,9 +304,11 @@ func (a *acquirer) await(ctx context.Context, l *topicLog) error {
 	return nil
 }
 
-// newest checks that no generation has replaced l, and schedules all others for
-// deletion. It reads again those that find has seen unmarked, because the server may have lost the seal of l.
-func (a *acquirer) newest(ctx context.Context, l *topicLog) error {
+// checkNewest checks, after the claim, that no generation has replaced l, and schedules all others for deletion.
+//
+// A later generation was unmarked when find read it, but its writer may have marked it since. The seal in l
+// would normally show that, but the server may have lost the seal. So it reads each later generation again.
+func (a *acquirer) checkNewest(ctx context.Context, l *topicLog) error {
 	found, err := a.stream.list(ctx)
 	if err != nil {
 		return err

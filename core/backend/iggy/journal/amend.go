@@ -18,9 +18,10 @@ func (j *Journal) Amend(ctx context.Context, decide func() []Change) error {
 	return j.submit(ctx, &commit{decide: decide}, nil)
 }
 
-// AmendFor is Amend for changes of at most size bytes that depend neither on concurrent commits nor on
-// those of other writers, so that all of them can share a send. decide sees every earlier Amend, and
-// every earlier call for the same writer.
+// AmendFor is a cheaper Amend. An Amend is sent alone, whereas calls of AmendFor for different writers can
+// share a send with each other and with commits. In return, decide is only sure to see every earlier Amend,
+// and every earlier call for the same writer. Its changes must not depend on anything else that is in
+// flight, and must take at most size bytes.
 func (j *Journal) AmendFor(ctx context.Context, writer uuid.UUID, size int, decide func() []Change) error {
 	return j.submit(ctx, &commit{decide: decide, writer: writer, size: size}, nil)
 }
@@ -28,8 +29,8 @@ func (j *Journal) AmendFor(ctx context.Context, writer uuid.UUID, size int, deci
 // alone reports whether a commit is an Amend, which depends on all of the stored content.
 func (c *commit) alone() bool { return c.decide != nil && c.writer == uuid.Nil }
 
-// decideAll returns the commits of a group that have anything to write. Amendments come first, because
-// they have not seen the others.
+// decideAll calls the decide functions of the commits in one send, and returns the commits that have anything
+// to write. An amendment was decided without the send's other commits, so it has to precede them in the log.
 func decideAll(group []*commit) []*commit {
 	var amendments, others []*commit
 	for _, c := range group {

@@ -47,31 +47,33 @@ func outcomeOf(err error) outcome {
 	return writeAbsent
 }
 
-// appender makes one write to a log, and finds out its outcome. It never repairs a log.
+// appender makes one write to a log, and finds out its outcome. The response to a send does not settle that:
+// an acknowledged record is invalid if another gateway has claimed the log first, and a send that failed may
+// have been stored. The package comment lists the cases under "Commits". An appender never repairs a log.
 type appender struct {
 	stream  *stream
 	id      uuid.UUID    // the writer of the records
-	held    *lease.Lease // learns of signs that the server has restarted
-	pace    *pace        // learns how long writes take
+	held    *lease.Lease // is told of each sign that the server may have restarted
+	pace    *pace        // is told how long writes take
 	expired func() bool  // reports whether the gateway must stop writing
-	refused func(error)  // learns what the server responds while a write cannot be verified
+	refused func(error)  // receives the server's errors while a write cannot be verified
 }
 
 // append writes entries to one of our logs and returns once their outcome is
 // known: those in the log are marked as stored, and the others never will be. If
 // ctx ends first, the outcome stays unknown. See outcomeOf for the errors.
-func (a *appender) append(ctx context.Context, l *topicLog, es ...*entry) error {
+func (a *appender) append(ctx context.Context, l *topicLog, entries ...*entry) error {
 	seen := l.state.last
-	var unread gaps.Misses // sends that are entirely unreadable
-	inDoubt := false       // a send may still be stored, whatever polls show
-	smooth := false        // the first send was acknowledged, so the time is not that of an outage
+	var unread gaps.Misses  // consecutive acknowledged sends of which nothing could be read back
+	inDoubt := false        // a send may still be stored, whatever polls show
+	firstSendAcked := false // the first send was acknowledged, so the time is not that of an outage
 	defer func(began time.Time) {
-		if smooth {
+		if firstSendAcked {
 			a.pace.timed(began)
 		}
 	}(time.Now())
 	for attempt := 0; ; attempt++ {
-		left := missing(es)
+		left := missing(entries)
 		if len(left) == 0 {
 			return nil
 		}
@@ -80,7 +82,7 @@ func (a *appender) append(ctx context.Context, l *topicLog, es ...*entry) error 
 		}
 		sent := len(left)
 		receipt, err := l.send(ctx, a.id, left)
-		smooth = attempt == 0 && err == nil
+		firstSendAcked = attempt == 0 && err == nil
 		if err != nil {
 			a.held.Doubt()
 		}
@@ -89,7 +91,7 @@ func (a *appender) append(ctx context.Context, l *topicLog, es ...*entry) error 
 			if err := l.takeOwn(left); err != nil {
 				return err
 			}
-			if err := a.fenced(l, seen); err != nil || len(missing(es)) == 0 {
+			if err := a.fenced(l, seen); err != nil || len(missing(entries)) == 0 {
 				return err
 			}
 		}
@@ -119,10 +121,10 @@ func (a *appender) append(ctx context.Context, l *topicLog, es ...*entry) error 
 		}
 		if !errors.Is(err, backend.ErrUnavailable) || errors.Is(err, backend.ErrOutcomeUnknown) {
 			// Whatever the response was, the log decides what is stored.
-			if err := a.verify(ctx, l, es, err == nil, seen); err != nil {
+			if err := a.verify(ctx, l, entries, err == nil, seen); err != nil {
 				return err
 			}
-			left = missing(es)
+			left = missing(entries)
 		}
 		if err != nil || len(left) < sent {
 			unread = gaps.Misses{}
@@ -131,7 +133,7 @@ func (a *appender) append(ctx context.Context, l *topicLog, es ...*entry) error 
 		}
 		// Resend the rest of a partly stored group, whose sequence numbers are already
 		// assigned, and anything that was acknowledged but is unreadable.
-		if whole := len(left) == len(es); whole && !inDoubt && err != nil && !errors.Is(err, backend.ErrOutcomeUnknown) {
+		if whole := len(left) == len(entries); whole && !inDoubt && err != nil && !errors.Is(err, backend.ErrOutcomeUnknown) {
 			return unavailable(err)
 		}
 		if len(left) > 0 {
@@ -152,7 +154,7 @@ func unavailable(err error) error {
 // unknown does not wrap its cause, so callers see only an unknown outcome.
 func unknown(err error) error { return fmt.Errorf("%w: %v", backend.ErrOutcomeUnknown, err) }
 
-// settle waits until the server has certainly finished with a request.
+// settle waits until the server has finished with an unanswered request, as far as the driver can tell.
 func settle(ctx context.Context, lost *driver.Unanswered) error {
 	if err := retries.Retry(ctx, func(error) bool { return true }, func() error { return lost.Settle(ctx) }); err != nil {
 		return unknown(err)
@@ -160,13 +162,15 @@ func settle(ctx context.Context, lost *driver.Unanswered) error {
 	return nil
 }
 
-// verify retries catchUp until it succeeds. Another owner's record after seen
-// invalidates all of our later writes, including a claim.
-func (a *appender) verify(ctx context.Context, l *topicLog, es []*entry, sure bool, seen uint64) error {
+// verify reads the log to find out which of the entries are stored, and retries until it can. acknowledged is true
+// if the server has acknowledged them. seen is the last valid record before the write: if another owner has
+// written after it, all our later records are invalid, including a claim.
+func (a *appender) verify(ctx context.Context, l *topicLog, entries []*entry, acknowledged bool, seen uint64) error {
 	for attempt := 0; ; attempt++ {
-		err := l.catchUp(ctx, es, sure)
+		err := l.catchUp(ctx, entries, acknowledged)
+		// After a barrier, polls no longer lag. If the log then still looks too short, it is.
 		if errors.Is(err, errStale) && a.stream.caps.Barrier != nil && a.stream.sync(ctx, l) == nil {
-			if err = l.catchUp(ctx, es, sure); errors.Is(err, errStale) {
+			if err = l.catchUp(ctx, entries, acknowledged); errors.Is(err, errStale) {
 				return fmt.Errorf("%w: topic %s had reached %d", errShort, l.at.Name, max(l.next, l.minEnd))
 			}
 		}
@@ -176,7 +180,7 @@ func (a *appender) verify(ctx context.Context, l *topicLog, es []*entry, sure bo
 		case errors.Is(err, errShort), errors.Is(err, backend.ErrStorage):
 			return err
 		case notFound(err):
-			if err := a.stream.present(ctx, l); errors.Is(err, errGone) {
+			if err := a.stream.checkExists(ctx, l); errors.Is(err, errGone) {
 				return err
 			}
 		case driver.IsUnreachable(err) && !errors.Is(err, errStale):

@@ -30,7 +30,7 @@ type compaction struct {
 	// serving is true if commits continue. They go to the old topic between the writes of the content,
 	// and to the new one along with the mark.
 	serving bool
-	repair  bool // the old log is short
+	repair  bool // the compaction replaces a log whose end the server has lost
 
 	// pull and stop iterate over records. They are nil until the new topic has its first record.
 	pull func() (record, bool)
@@ -54,9 +54,9 @@ func (c *compaction) copy(ctx context.Context) (err error) {
 	return c.holder.append(ctx, c.to, newEntry(rec))
 }
 
-// records yields a snapshot of the content, the changes that are committed while that is written, and the
-// record that completes them. That record comes last and in a send of its own, so a generation that has it
-// has every commit of the old one, even if the server has lost its end.
+// records yields the new generation's initial content: first a snapshot of the map, then the changes that were
+// committed while the snapshot was written, and then a record of kindComplete. That record is sent last, and
+// alone. So if a reader finds it, the generation has every commit of the old one, whatever the server has lost after it.
 func (c *compaction) records(yield func(record) bool) {
 	content, changed := c.from.state.content.snapshot(), c.from.state.content.track()
 	more := yieldChunks(content.Scan(""), yield)
@@ -120,7 +120,8 @@ func (c *compaction) mark(ctx context.Context) error {
 	return nil
 }
 
-// abandon discards the generation that is of no use after an error.
+// abandon cleans up after an error. Before the seal, the new generation is of no use, and is deleted. After
+// the seal, the new one is current, even if it is short.
 func (c *compaction) abandon() {
 	if c.stop != nil {
 		c.stop()

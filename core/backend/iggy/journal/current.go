@@ -6,14 +6,15 @@ import (
 	"errors"
 )
 
-// errExpired ends the journal of an owner that has standbys.
+// errExpired ends the journal of an owner whose lease has run out while a standby may have taken over.
 var errExpired = errors.New("the lease expired before the gateway could renew it")
 
-// Current confirms that this gateway owned the journal a moment ago. It is free
-// while the last write proves that. After a pause of the process or machine that is
-// long enough for a takeover, it checks by writing to the log. With Options.Standby, it
-// waits for a renewal after Options.Grace, and the journal is lost after the lease time.
-// Errors are those of Commit.
+// Current confirms that this gateway owned the journal a moment ago. Errors are those of Commit.
+//
+// Usually the last write is so recent that no other gateway can have taken over, and Current returns
+// without a request. Otherwise, as after a pause of the process or the machine, it writes to the log
+// to find out. With Options.Standby, it instead waits for the next renewal once Options.Grace has
+// passed, and the journal is lost once the lease time has passed.
 func (j *Journal) Current(ctx context.Context) error {
 	switch {
 	case j.opts.Standby && !j.expired():
@@ -31,8 +32,8 @@ func (j *Journal) Confirmed() bool { return j.holder.held.Confirmed() && j.Err()
 // Awaitable reports whether Current would return nil or wait for a renewal.
 func (j *Journal) Awaitable() bool { return j.holder.held.Awaitable() && j.Err() == nil }
 
-// Lapsed returns an error while the lease has run out, and its renewal waits for the server. Current
-// then fails at once. Lapsed sends no request.
+// Lapsed returns an error if the lease has run out and the write that would renew it is still waiting
+// for the server. Current then fails at once. Lapsed sends no request.
 func (j *Journal) Lapsed() error {
 	if j.holder.held.Lasts() {
 		return nil

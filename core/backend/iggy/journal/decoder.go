@@ -52,7 +52,8 @@ func (d *decoder) uint64() uint64 {
 
 func (d *decoder) string() string { return string(d.bytes(d.uvarint())) }
 
-// count reads how many entries of at least size bytes follow.
+// count reads the length of a list whose entries take at least size bytes each. It fails if the rest of
+// the input is too short for that many.
 func (d *decoder) count(size uint64) uint64 {
 	n := d.uvarint()
 	if n > uint64(len(d.left))/size {

@@ -12,6 +12,17 @@
 //
 // Package lease explains when a gateway may take the journal over.
 //
+// # Terms
+//
+//   - The content is the map. An entry is a record that is being written.
+//   - A seal is the last record of a generation, and names its successor. A mark is a record in that
+//     successor, which confirms that the seal was valid. A marked generation is authoritative.
+//   - A log is short if the server has lost its end, as after a crash with unsaved messages.
+//   - A write is torn if the server was killed between storing a message and storing its index entry.
+//   - A barrier is a request to a cluster after which polls show every acknowledged message.
+//   - A timed lease ends only after its duration. An untimed lease also ends when the server lists none of
+//     the owner's connections.
+//
 // # Invariants
 //
 //   - Whether a record is valid depends only on the records before it. All readers of a log
@@ -110,8 +121,9 @@
 // # Commits
 //
 // Queued commits are sent together, one message per commit, up to 4 MiB or 1,000 commits per send. A single
-// commit is limited to 32 MiB. Where step 4 has to read, it polls for the first message, which also returns the
-// log end offset. It then acts on the result:
+// commit is limited to 32 MiB. If the response to a send does not settle its outcome, the appender polls for the
+// send's first message, which also returns the log end offset. Each item below gives a result, and then what
+// the journal does about it:
 //
 //   - The response, or the message and the end offset, are as expected. The commits are stored. Only now are
 //     they applied to memory, in order.
@@ -143,8 +155,8 @@
 // a barrier, counts as proof that the log has shrunk.
 //
 // An amendment computes its changes once every earlier commit is either applied or known not to be in the log.
-// It is sent alone, so nothing can come in between, and it writes an ordinary record. Those of AmendFor share a
-// send with other writers' and with commits.
+// It is sent alone, so nothing can come in between, and it writes an ordinary record. An amendment of AmendFor
+// can share a send with those of other writers, and with commits.
 //
 // While the server is unreachable, new commits fail immediately with ErrUnavailable. Queued commits fail in the
 // same way once the server has made no progress for a second, or longer while writes are slow. A commit in
@@ -173,9 +185,10 @@
 //
 // # The lease
 //
-// A successor waits only for the connections that an untimed lease names, so a new connection carries no sends
-// until a renewal, written at once, has named it (Options.Sends). A lease has room for 64 connections. With
-// more, it names none and ends only by time.
+// An untimed lease names the owner's connections, and a successor takes over as soon as those are closed. A send
+// on any other connection could therefore arrive after the takeover. So a new connection carries no sends until
+// a renewal has named it, and that renewal is written at once (Options.Sends). A lease has room for 64
+// connections. If the owner has more, its lease names none, and ends only by time.
 //
 // The owner renews the lease after 5 s without a write, and within a second after all its connections were
 // replaced. An outage does not cost it the lease, because nobody can claim the lease while the server is
@@ -199,6 +212,6 @@
 // write. An Open that fails or is canceled after its claim releases the lease.
 //
 // The owner's terms are under the key grace, as JSON: owner, grace_ns (0 for none), some of its connections,
-// and slow_write_ns while writes are slow. They travel with the claim, and with any write when they change.
+// and slow_write_ns while writes are slow. They are sent with the claim, and with the next write after they change.
 // Without a grace of the current owner, a standby waits for the whole duration.
 package journal

@@ -4,12 +4,12 @@ import "github.com/google/uuid"
 
 // A Gate can keep a gateway from following a journal and from taking it over.
 type Gate interface {
-	// Admit is called before a claim, and whenever a standby has read more. running is the owner's
-	// Journal.Holder if that has just been seen writing, and otherwise uuid.Nil. An error ends Open.
+	// Admit is called before a claim, and whenever a standby has read new records. If the owner has just
+	// written one, running is its Journal.Holder, and otherwise uuid.Nil. An error makes Open fail.
 	Admit(content View, running uuid.UUID) error
 }
 
-// refusal is the error of a Gate.
+// refusal wraps the error of a Gate, so that the acquirer does not retry.
 type refusal struct{ error }
 
 func (r refusal) Unwrap() error { return r.error }

@@ -9,17 +9,19 @@ import (
 	"github.com/google/uuid"
 )
 
-// graceKey holds the owner's terms. They are in the content because release 0.3.0 ignores unknown
-// keys, and would refuse a longer lease record.
+// graceKey is the key under which the owner stores its terms. They are not a part of the lease record, because
+// release 0.3.0 would refuse a longer record, whereas it ignores an unknown key.
 const graceKey = "grace"
 
-// terms is an owner's promise to act only within a grace after its last confirmed record. A standby
-// may claim the lease once the owner has been silent for that long.
+// terms is what an owner promises its standbys, so that they can take over before its lease has run out.
+// The owner acts only for a short time, the grace, after each record that it knows to be stored. So if
+// the owner has been silent for a grace and seems dead, a standby may claim the lease.
 type terms struct {
 	Owner uuid.UUID `json:"owner"`
 	// Grace is 0 if the owner promises nothing.
 	Grace time.Duration `json:"grace_ns"`
-	// Connections are some of the owner's, as the server lists them.
+	// Connections are the addresses of some of the owner's connections to Iggy. If the server no longer
+	// lists any of them, a standby takes the owner for disconnected.
 	Connections []string `json:"connections,omitempty"`
 	// SlowWrite is how long the owner's writes take, while they are slow.
 	SlowWrite time.Duration `json:"slow_write_ns,omitempty"`
@@ -38,13 +40,13 @@ func (s *state) terms() (t terms, ok bool) {
 func SlowWrite(view View) time.Duration {
 	var t terms
 	value, _ := view.Get(graceKey)
-	if !bytes.Contains(value, []byte("slow_write_ns")) || json.Unmarshal(value, &t) != nil { // each commit asks
+	if !bytes.Contains(value, []byte("slow_write_ns")) || json.Unmarshal(value, &t) != nil { // the search spares most commits the decoding
 		return 0
 	}
 	return max(t.SlowWrite, 0)
 }
 
-// wantedTerms returns the terms that suit the recent writes.
+// wantedTerms returns the terms that the owner should have now. The grace grows while writes are slow.
 func (h *holder) wantedTerms() terms {
 	now := time.Now()
 	t := terms{Owner: h.id, Grace: h.pace.Grace(now, h.opts.Grace, h.opts.LeaseTime)}
@@ -57,8 +59,10 @@ func (h *holder) wantedTerms() terms {
 	return t
 }
 
-// propose returns a record with the wanted terms, unless a log has them and one of the connections that
-// it names is open. A shorter grace applies at once.
+// propose returns an entry that stores the wanted terms, or nil if the log's terms are still good. They are
+// good if they have the wanted durations, and one of the connections that they name is still open.
+//
+// A shorter grace applies to the owner at once, because a standby may read it before the write returns.
 func (h *holder) propose(l *topicLog) []*entry {
 	wanted := h.wantedTerms()
 	if wanted.Grace > 0 {
@@ -75,7 +79,8 @@ func (h *holder) propose(l *topicLog) []*entry {
 	return []*entry{newEntry(record{kind: kindChanges, changes: appendChanges(nil, []Change{{graceKey, value}})})}
 }
 
-// useStoredGrace follows a successful write, after which a log's terms are those that standbys see.
+// useStoredGrace lets the owner use the grace that the log has. It is called after a successful write,
+// when standbys are sure to see that grace too.
 func (h *holder) useStoredGrace(l *topicLog) {
 	if h.opts.Grace == 0 {
 		return

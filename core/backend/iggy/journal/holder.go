@@ -11,25 +11,25 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/lease"
 )
 
-// listTimeout is how long describe waits for the server's client list: one
-// connection pool may connect before another.
+// listTimeout is how long describe retries its request for the server's list of connections. That request
+// can fail for a moment although others succeed, because one connection pool may connect before another.
 const listTimeout = 500 * time.Millisecond
 
-// holder is this gateway as the holder of the lease. It writes the records that claim and renew the
-// lease, and its terms (grace.go). Open uses it first, and then only the loop.
+// holder writes the records with which this gateway claims, renews and releases the lease, and its terms
+// (grace.go). The acquirer uses it during Open, and after that only the loop does.
 type holder struct {
 	appender
 	opts  Options
 	since time.Time
-	// peers is the server's list of connections. Without one, a lease ends only by time.
+	// peers lists our connections, and those that the server has. It is noPeers if the lease ends only by time.
 	peers driver.Peers
-	// sends is the gate for connections that the lease does not name yet. A timed lease needs none.
+	// sends holds back the sends on connections that the lease does not name yet. It is noGate for a timed lease.
 	sends driver.SendGate
 
 	inherited byte      // the highest version of an earlier owner's lease
 	covered   []string  // the local addresses of our connections at the last describe
-	unlisted  time.Time // of that describe, if the server was unreachable; otherwise zero
-	wrote     time.Time // the last successful write
+	unlisted  time.Time // the time of the last describe, if the server was unreachable then; otherwise zero
+	wrote     time.Time // when the last successful write ended
 }
 
 func newHolder(s *stream, opts Options) *holder {
@@ -47,15 +47,18 @@ func newHolder(s *stream, opts Options) *holder {
 // owner that has written meanwhile stays the owner.
 func (h *holder) claim(ctx context.Context, l *topicLog) error {
 	s := l.state
-	h.sends.HoldSends() // the claim names the connections so far, and renewals name the others
+	h.sends.HoldSends() // the claim names only the present connections, so later ones must wait for a renewal
 	rec := record{kind: kindClaim, after: s.last, lease: h.describe(ctx)}
 	if s.last == none {
 		rec.kind, rec.number = kindBegin, l.number()
-		// Only the first generation is valid without content. Another is empty if the server has lost it.
+		// A later generation is empty only if the server has lost its records. Naming a predecessor keeps
+		// readers from taking it for the first generation, which alone is complete without content.
 		rec.previous = rec.number - 1
 	}
 	entries := []*entry{newEntry(rec)}
-	if s.marked { // in the same send, or a crash in between would cost a whole lease
+	if s.marked {
+		// The terms go into the same send. After a crash between two sends, standbys would find no
+		// grace, and wait for the whole lease.
 		entries = append(entries, h.propose(l)...)
 	}
 	err := h.append(ctx, l, entries...)
@@ -65,10 +68,10 @@ func (h *holder) claim(ctx context.Context, l *topicLog) error {
 	return err
 }
 
-// grant appends entries to a log that standbys follow, which renews the lease.
-func (h *holder) grant(ctx context.Context, l *topicLog, es ...*entry) error {
+// grant appends entries to the log that standbys follow. Any record there renews the lease.
+func (h *holder) grant(ctx context.Context, l *topicLog, entries ...*entry) error {
 	began := time.Now()
-	err := h.append(ctx, l, es...)
+	err := h.append(ctx, l, entries...)
 	if err == nil {
 		h.held.Grant(began)
 	}
@@ -94,9 +97,11 @@ func (h *holder) renewal() renewal {
 	}
 }
 
-// describe returns this gateway's lease, with those of its connections that the server lists. Behind NAT
-// it lists none, and the lease lasts a full TTL even if we exit. If the server is unreachable, the lease
-// is therefore renewed soon.
+// describe returns this gateway's lease, which names those of its connections that the server lists.
+//
+// Behind NAT, the server lists other addresses than ours, so the lease names none. A successor then has to
+// wait for a full TTL, even if this gateway has exited. The same holds if the server is unreachable now, so
+// in that case describe arranges an early renewal.
 func (h *holder) describe(ctx context.Context) Lease {
 	h.covered, h.unlisted = h.peers.Locals(), time.Time{}
 	clients, err := h.clients(ctx)
@@ -110,7 +115,7 @@ func (h *holder) describe(ctx context.Context) Lease {
 		}
 	}
 	if len(listed) > maxAddresses {
-		listed = nil // losing only some connections would prove nothing
+		listed = nil // if the lease named only some, their end would not prove that the owner is gone
 	}
 	return Lease{
 		Host: h.opts.Host, PID: h.opts.PID, Since: h.since, addresses: listed,
@@ -129,8 +134,8 @@ func (h *holder) clients(ctx context.Context) ([]string, error) {
 	}
 }
 
-// leaseVersion returns the record version that this owner needs, or a higher one that the
-// journal has had. A gateway that has to refuse the journal once has to refuse it for good.
+// leaseVersion returns the record version that this owner's lease needs, or a higher one that an earlier
+// owner has used. The version never falls, so that an older release which refuses the journal keeps refusing it.
 func (h *holder) leaseVersion() byte {
 	switch {
 	case h.opts.PeerAddress != "":

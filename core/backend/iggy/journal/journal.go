@@ -93,9 +93,9 @@ func (j *Journal) Scan(prefix string) iter.Seq2[string, []byte] { return j.conte
 func (j *Journal) Holder() uuid.UUID { return j.holder.id }
 
 // Watch passes the whole content to changed, and then every commit as it becomes visible, in
-// order and before its caller returns. That includes commits whose outcome was unknown, and those
+// order and before that Commit returns. That includes commits whose outcome was unknown, and those
 // that a repair of the log finds. changed must be quick, and must neither use the journal nor
-// modify its argument. It replaces an earlier function, and nil ends the calls.
+// modify its argument. Watch replaces an earlier function, and nil ends the calls.
 func (j *Journal) Watch(changed func([]Change)) { j.content.watch(changed) }
 
 // Size returns the bytes of all keys and values, which are in memory.
@@ -115,9 +115,12 @@ func (j *Journal) Err() error { return j.queue.err() }
 // are in the log, and a crash keeps all of them or none. Concurrent calls share
 // a send.
 //
-// backend.ErrTooLarge: the changes exceed MaxCommit. backend.ErrUnavailable: nothing was or will be written.
-// backend.ErrOutcomeUnknown: ctx ended before the outcome was known. The journal keeps checking, and View shows the
-// changes once they are confirmed to be in the log.
+// It can return these errors:
+//
+//   - backend.ErrTooLarge: the changes exceed MaxCommit.
+//   - backend.ErrUnavailable: nothing was or will be written.
+//   - backend.ErrOutcomeUnknown: ctx ended before the outcome was known. The journal keeps checking, and View
+//     shows the changes once they are confirmed to be in the log.
 func (j *Journal) Commit(ctx context.Context, changes []Change) error {
 	size, err := sizeOf(changes)
 	if err != nil || len(changes) == 0 {

@@ -30,12 +30,12 @@ type live struct {
 	mu      sync.RWMutex
 	pairs   *pairs.Map
 	watcher func([]Change)    // may be nil
-	changed map[string][]byte // since track; otherwise nil
+	changed map[string][]byte // the changes since the call of track; nil while nothing is tracked
 }
 
 func newLive() *live { return &live{pairs: pairs.New()} }
 
-// apply makes a validated list of changes. It copies what it keeps, because a value is often a
+// apply applies an encoded list of changes, which has been validated. It copies what it keeps, because a value is often a
 // slice of a large buffer.
 func (l *live) apply(list []byte) {
 	l.mu.Lock()
@@ -73,8 +73,8 @@ func (l *live) watch(watcher func([]Change)) {
 	watcher(all)
 }
 
-// track returns a function that ends the tracking, and returns the last value of each key that has
-// changed since this call. That of a deleted key is nil.
+// track begins to collect changes, which a compaction needs while it copies a snapshot. The function that it
+// returns ends the tracking, and returns the latest value of each changed key, or nil if the key was deleted.
 func (l *live) track() func() map[string][]byte {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -47,35 +47,41 @@ var (
 	errGone = errors.New("the journal's topic is gone")
 )
 
-// topicLog is the log of one generation, read up to next.
+// topicLog reads and writes the topic of one generation. It applies each record that it reads to its state.
+//
+// Most of its code deals with polls that return less than the log has. Iggy can be slow to show a write, a
+// torn write leaves offsets that can never be read, and a cluster's node can lag. An offset is therefore
+// skipped only after several polls. If it held an acknowledged record, the sequence numbers of later
+// records reveal that loss (state.go).
 type topicLog struct {
-	follower *Follower // learns of successful polls; may be nil
+	follower *Follower // is told of successful polls; may be nil
 	server   driver.Storage
 	layout   driver.Layout
-	// sparse is true if the server leaves gaps between offsets.
+	// sparse is true if the server can leave gaps between offsets, as Iggy 0.9 does.
 	sparse bool
-	// stale is true if polls can lag. They are then checked against next and minEnd.
+	// stale is true if polls can lag, as on a cluster. They are then checked against next and minEnd (stale.go).
 	stale  bool
-	minEnd uint64
+	minEnd uint64 // an offset that the log is known to have reached
 	at     driver.Topic
 	log    *zap.Logger
 	state  *state
-	next   uint64
-	// tail is the id of the message before next; zero when it cannot be read.
+	next   uint64 // the offset of the next message to read
+	// tail is the ID of the message before next, or zero if that message could not be read.
 	tail iggcon.MessageID
 	// written is the time of the last valid record that was polled, by the later of its writer's clock and the server's.
 	written time.Time
-	// markedAt is the server's time of the mark, and age how much later the last polled valid record came.
+	// markedAt is when the server stored the mark. age is the time from then to the last valid record that
+	// was polled, so the generation has been authoritative for at least that long.
 	markedAt time.Time
 	age      time.Duration
 	// limit bounds the messages of the next poll.
 	limit uint64
-	// found is the last offset that a poll from that offset returned.
+	// found is the offset of the last message that a poll from that very offset has returned (misread.go).
 	found uint64
-	// skipping is true if the offsets from hole up to next were skipped.
+	// skipping is true while the last offsets before next were skipped. hole is the first of them.
 	skipping bool
 	hole     uint64
-	skips    int // number of skips
+	skips    int // how often offsets have been skipped
 	// misread is true if messages can only be polled from an earlier offset (misread.go).
 	misread bool
 	// short is true if the server has lost the end of the log, which takes no writes until a repair has reread it.
@@ -106,15 +112,15 @@ type entry struct {
 
 func newEntry(rec record) *entry { return &entry{rec: rec, id: iggcon.MessageID(uuid.New())} }
 
-func missing(es []*entry) []*entry {
-	return slices.DeleteFunc(slices.Clone(es), func(e *entry) bool { return e.stored })
+func missing(entries []*entry) []*entry {
+	return slices.DeleteFunc(slices.Clone(entries), func(e *entry) bool { return e.stored })
 }
 
 // send assigns sequence numbers and sends the entries in one request.
-func (l *topicLog) send(ctx context.Context, owner uuid.UUID, es []*entry) (driver.Receipt, error) {
-	messages := make([]iggcon.IggyMessage, len(es))
+func (l *topicLog) send(ctx context.Context, owner uuid.UUID, entries []*entry) (driver.Receipt, error) {
+	messages := make([]iggcon.IggyMessage, len(entries))
 	now, first := uint64(time.Now().UnixMicro()), l.state.seq
-	for i, e := range es {
+	for i, e := range entries {
 		if e.payload == nil {
 			e.rec.owner, e.rec.seq, e.rec.acked = owner, first+uint64(i)+1, first
 			e.payload = e.rec.encode()
@@ -127,12 +133,12 @@ func (l *topicLog) send(ctx context.Context, owner uuid.UUID, es []*entry) (driv
 	return l.server.Send(ctx, l.at, 0, run)
 }
 
-// catchUp reads the log's new records. es are the in-flight entries; sure means
-// that the server has acknowledged all of them that are not yet marked as stored.
-func (l *topicLog) catchUp(ctx context.Context, es []*entry, sure bool) error {
-	left := missing(es)
-	if sure {
-		if alone, err := l.alone(ctx, left); err != nil {
+// catchUp reads the log's new records, and marks the entries in flight that it finds as stored.
+// acknowledged is true if the server has acknowledged all entries that are not yet marked.
+func (l *topicLog) catchUp(ctx context.Context, entries []*entry, acknowledged bool) error {
+	left := missing(entries)
+	if acknowledged {
+		if alone, err := l.areOnlyNewRecords(ctx, left); err != nil {
 			return err
 		} else if alone {
 			return l.takeOwn(left)
@@ -159,10 +165,10 @@ func (l *topicLog) catchUp(ctx context.Context, es []*entry, sure bool) error {
 	})
 }
 
-// alone reports whether the acknowledged entries are the only new records in the
-// log. It reads back the first: if the server was killed between writing a
-// message and its index entry, the next message is acknowledged but unreadable.
-func (l *topicLog) alone(ctx context.Context, es []*entry) (bool, error) {
+// areOnlyNewRecords reports whether the acknowledged entries are the only new records in the log. The log end offset
+// would show that, but it also reads the first entry back: after a torn write, the server acknowledges the
+// next message and cannot return it.
+func (l *topicLog) areOnlyNewRecords(ctx context.Context, entries []*entry) (bool, error) {
 	p, err := l.poll(ctx, l.next, 1)
 	if err != nil {
 		if driver.Unreadable(err) {
@@ -170,8 +176,8 @@ func (l *topicLog) alone(ctx context.Context, es []*entry) (bool, error) {
 		}
 		return false, err
 	}
-	return len(p.Messages) > 0 && p.Messages[0].Header.Id == es[0].id && p.Messages[0].Header.Offset == l.next &&
-		p.Current+1 == l.next+uint64(len(es)), nil
+	return len(p.Messages) > 0 && p.Messages[0].Header.Id == entries[0].id && p.Messages[0].Header.Offset == l.next &&
+		p.Current+1 == l.next+uint64(len(entries)), nil
 }
 
 // checkTail checks that the log still has the same message before next. A log
@@ -185,7 +191,7 @@ func (l *topicLog) checkTail(ctx context.Context) error {
 	case err != nil && !driver.Unreadable(err):
 		return err
 	case err != nil || len(p.Messages) == 0 || p.Messages[0].Header.Offset != l.next-1:
-		if there, err := l.stillThere(ctx); there || err != nil {
+		if there, err := l.hasTailFromFound(ctx); there || err != nil {
 			return err
 		}
 		if l.stale {
@@ -198,8 +204,8 @@ func (l *topicLog) checkTail(ctx context.Context) error {
 }
 
 // takeOwn applies entries that are known to be the only new records.
-func (l *topicLog) takeOwn(es []*entry) error {
-	for _, e := range es {
+func (l *topicLog) takeOwn(entries []*entry) error {
+	for _, e := range entries {
 		valid, err := l.state.apply(l.next, &e.rec)
 		if err != nil {
 			return l.damaged(l.next, err)
@@ -210,6 +216,7 @@ func (l *topicLog) takeOwn(es []*entry) error {
 	return nil
 }
 
+// count moves past a message, whether its record was valid or not.
 func (l *topicLog) count(id iggcon.MessageID, bytes int) {
 	l.next++
 	l.tail, l.skipping = id, false
@@ -217,7 +224,8 @@ func (l *topicLog) count(id iggcon.MessageID, bytes int) {
 	l.state.bytes += int64(bytes)
 }
 
-// end polls for the log end offset.
+// end polls for the log end offset. A response has the offset of the last message, which is 0 both for
+// an empty log and for one with a single message. A second poll tells those apart.
 func (l *topicLog) end(ctx context.Context) (uint64, error) {
 	p, err := l.poll(ctx, math.MaxUint64, 1)
 	if err != nil || p.Current > 0 {
@@ -261,7 +269,7 @@ func (l *topicLog) read(ctx context.Context, end uint64, seen func(iggcon.Messag
 			l.limit = n / 2
 			continue
 		case driver.Unreadable(err):
-			if err := l.pass(ctx, end, err, seen); err != nil {
+			if err := l.recoverOrSkip(ctx, end, err, seen); err != nil {
 				return err
 			}
 			continue
@@ -280,7 +288,7 @@ func (l *topicLog) read(ctx context.Context, end uint64, seen func(iggcon.Messag
 		empty++
 		last := empty >= l.pollLimit(end)
 		if l.misread || last {
-			there, err := l.aside(ctx, end, seen)
+			there, err := l.readFromFound(ctx, end, seen)
 			if err != nil {
 				return err
 			}
@@ -310,16 +318,16 @@ func (l *topicLog) pollLimit(end uint64) int {
 	return emptyPolls
 }
 
-// pass recovers or skips the message at next, which cannot be polled.
-func (l *topicLog) pass(ctx context.Context, end uint64, cause error, seen func(iggcon.MessageID, *record)) error {
-	there, err := l.aside(ctx, end, seen)
+// recoverOrSkip handles a message at next that cannot be polled. It reads it from an earlier offset, or else skips it.
+func (l *topicLog) recoverOrSkip(ctx context.Context, end uint64, cause error, seen func(iggcon.MessageID, *record)) error {
+	there, err := l.readFromFound(ctx, end, seen)
 	if err == nil && !there {
 		l.skip(l.next+1, cause)
 	}
 	return err
 }
 
-// skip skips offsets. Later records reveal whether anything was stored there.
+// skip gives up the offsets from next up to to. Later records reveal whether a valid one was stored there.
 func (l *topicLog) skip(to uint64, cause error) {
 	l.log.Warn("skipping unreadable offsets in the journal", zap.String("topic", l.at.Name),
 		zap.Uint64("from", l.next), zap.Uint64("before", to), zap.Error(cause))
@@ -330,6 +338,7 @@ func (l *topicLog) skip(to uint64, cause error) {
 	l.next, l.tail = to, iggcon.MessageID{}
 }
 
+// takeAll applies the polled messages from next up to end, and adapts the size of the next poll to them.
 func (l *topicLog) takeAll(messages []iggcon.IggyMessage, end uint64, seen func(iggcon.MessageID, *record)) error {
 	size := 0
 	for i := range messages {
@@ -356,6 +365,7 @@ func (l *topicLog) takeAll(messages []iggcon.IggyMessage, end uint64, seen func(
 	return nil
 }
 
+// take applies one polled message.
 func (l *topicLog) take(m *iggcon.IggyMessage, seen func(iggcon.MessageID, *record)) error {
 	r, err := decode(m.Payload)
 	if errors.Is(err, errForeign) {
@@ -386,7 +396,8 @@ func (l *topicLog) take(m *iggcon.IggyMessage, seen func(iggcon.MessageID, *reco
 	return nil
 }
 
-// checkUnused returns an error if a log without records is known to have had some. It then is no new journal.
+// checkUnused is called for a log in which no record was found. It returns an error if the log's offsets show
+// that it once had some, so that a journal which has lost everything is not taken for a new one.
 func (l *topicLog) checkUnused() error {
 	if !l.sparse || !l.skipping {
 		return nil

@@ -10,14 +10,16 @@ import (
 // retryAfter is the delay before retrying a failed compaction or a failed deletion of a generation.
 const retryAfter = 10 * time.Second
 
-// run is the journal's loop. It waits for a reason to work, until the journal is closed or lost.
+// run is the journal's loop, the only goroutine that writes to the log. It wakes for a commit, for a new
+// connection that the lease has to name, and regularly to see whether a chore is due. It returns when the
+// journal is closed or lost.
 func (j *Journal) run(ctx context.Context) {
 	defer close(j.done)
 	defer j.stream.stopPreparing()
 	ticker := time.NewTicker(j.opts.Renew / 5)
 	defer ticker.Stop()
 	connected := j.holder.sends.Changed()
-	if j.holder.sends.SendsHeld() { // since the claim
+	if j.holder.sends.SendsHeld() { // a connection has been opened since the claim
 		j.work(ctx)
 	}
 	for {
@@ -36,7 +38,7 @@ func (j *Journal) run(ctx context.Context) {
 	}
 }
 
-// work runs rounds until one has begun without commits.
+// work runs rounds until a round has begun with an empty queue.
 func (j *Journal) work(ctx context.Context) {
 	for {
 		idle := j.queue.empty()
@@ -59,7 +61,7 @@ func (j *Journal) finish(ctx context.Context) {
 	}
 }
 
-// watch has the queue reject commits unless the loop makes progress soon.
+// watch starts the queue's watchdog. If the loop makes no progress in time, the queue rejects commits.
 func (j *Journal) watch() {
 	j.queue.watch(j.opts.Patience + lease.Allowance(j.holder.pace.slowWrite(time.Now())))
 }
@@ -98,7 +100,7 @@ func (j *Journal) situation(p progress, now time.Time) situation {
 // flawed reports whether the log is misread, or has an accepted loss.
 func (l *topicLog) flawed() bool { return l.misread || l.state.lost > 0 }
 
-// do carries out one action. It never starts another: what has to follow, next finds in the state.
+// do carries out one action, and never starts another. If one has to follow, next sees that in the state.
 func (j *Journal) do(ctx context.Context, a action) error {
 	c := j.compaction
 	switch a {
@@ -114,7 +116,7 @@ func (j *Journal) do(ctx context.Context, a action) error {
 		return j.send(ctx, j.write)
 	case doCompact:
 		if !j.log.obsolete && !j.log.flawed() && j.stream.prepare(ctx, j.queue.notify) {
-			return nil // it is due again once the generation exists
+			return nil // the topic is created in the background; next chooses doCompact again when it exists
 		}
 		j.compaction = &compaction{holder: j.holder, stream: j.stream, from: j.log, stage: copying, serving: !j.log.obsolete && !j.log.misread}
 	case doCopy:
@@ -122,10 +124,10 @@ func (j *Journal) do(ctx context.Context, a action) error {
 			return err
 		}
 		if c.serving && c.stage == copying {
-			j.watch() // commits are next, so they have not waited in vain
+			j.watch() // the waiting commits are written next, so restart their timeout
 		}
 	case doSeal:
-		if err := j.check(c.seal(ctx)); err != nil {
+		if err := j.noteOutcome(c.seal(ctx)); err != nil {
 			return err
 		}
 		j.log = c.to
@@ -135,7 +137,7 @@ func (j *Journal) do(ctx context.Context, a action) error {
 			return err
 		}
 	case doMark:
-		if err := j.check(c.mark(ctx)); err != nil {
+		if err := j.noteOutcome(c.mark(ctx)); err != nil {
 			return err
 		}
 		j.compaction = nil

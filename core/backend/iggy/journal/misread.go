@@ -14,11 +14,13 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/gaps"
 )
 
-// If a server is killed between writing a segment's first message and its index entry,
-// its index is off by one for the rest of that segment. Polls that start after the
-// first message fail or return nothing. A poll that starts at or before it returns it
-// and all that follow. So the log can still be read from a message that was found at
-// its own offset, for long enough to replace it with a new generation.
+// This file reads a log that the server can no longer search by offset, which is called misread.
+//
+// If a server is killed between writing a segment's first message and its index entry, its index is off by
+// one for the rest of that segment. A poll that starts after that first message then fails or returns
+// nothing. But a poll that starts at or before the message returns it, and all that follow. So the journal
+// polls from topicLog.found, the last offset at which a poll has worked, and discards what it has already
+// read. That serves for long enough to replace the log with a new generation.
 
 const (
 	// The log is abandoned when acknowledged sends stay entirely unreadable for
@@ -33,9 +35,9 @@ var errMisread = fmt.Errorf("%w: the Iggy server was killed during a write, and 
 
 var unreadLimit = gaps.Limit{Tries: unreadTries, During: unreadFor, Apart: time.Hour}
 
-// around polls for the messages before an offset, starting at l.found. An empty
-// result is not an error.
-func (l *topicLog) around(ctx context.Context, before uint64) ([]iggcon.IggyMessage, error) {
+// pollFromFound polls for the messages from l.found up to before. If the server cannot return them, the result
+// is empty, which is not an error.
+func (l *topicLog) pollFromFound(ctx context.Context, before uint64) ([]iggcon.IggyMessage, error) {
 	if before <= l.found || before-l.found > maxPoll {
 		return nil, nil
 	}
@@ -48,16 +50,16 @@ func (l *topicLog) around(ctx context.Context, before uint64) ([]iggcon.IggyMess
 	return p.Messages, err
 }
 
-// aside uses around to read the messages from next on, and any just before it that
-// were skipped while they ended the log. It reports whether it found any.
-func (l *topicLog) aside(ctx context.Context, end uint64, seen func(iggcon.MessageID, *record)) (bool, error) {
+// readFromFound tries to read the messages from next on with a poll from l.found, and reports whether it found any.
+// If the offsets just before next were skipped, it applies their messages too.
+func (l *topicLog) readFromFound(ctx context.Context, end uint64, seen func(iggcon.MessageID, *record)) (bool, error) {
 	from := l.next
 	if l.skipping {
 		from = l.hole
 	}
 	// Try the whole range, and then only as far as next.
 	for _, before := range []uint64{end, l.next} {
-		messages, err := l.around(ctx, before)
+		messages, err := l.pollFromFound(ctx, before)
 		if err != nil {
 			return false, err
 		}
@@ -75,9 +77,9 @@ func (l *topicLog) aside(ctx context.Context, end uint64, seen func(iggcon.Messa
 	return false, nil
 }
 
-// stillThere reports whether around returns the message before next.
-func (l *topicLog) stillThere(ctx context.Context) (bool, error) {
-	messages, err := l.around(ctx, l.next-1)
+// hasTailFromFound reports whether a poll from l.found returns the message that was last read before next.
+func (l *topicLog) hasTailFromFound(ctx context.Context) (bool, error) {
+	messages, err := l.pollFromFound(ctx, l.next-1)
 	for i := range messages {
 		if h := &messages[i].Header; h.Offset == l.next-1 && h.Id == l.tail {
 			l.misread = true

@@ -2,8 +2,11 @@ package journal
 
 import "time"
 
+// This file decides what the loop does next. It does no I/O, so that scripts in testdata/next can check its choices.
+
 const (
-	// growth is the maximum ratio of log size to content size, above the floors.
+	// growth is how many times larger than its content a log may grow, beyond Options.FloorBytes and
+	// Options.FloorRecords, before it is compacted.
 	growth = 4
 	// slowPostponement is how many times larger the log may grow while writes are slow, because
 	// commits take turns with the writes of a compaction.
@@ -28,13 +31,14 @@ const (
 	doCollect               // delete a discarded generation
 )
 
-// turn is how far a round has come. Commits and chores take turns, so that neither starves the other.
+// turn is how far a round has come. A round first writes one group of commits, and then does at most one
+// chore, so that neither starves the other.
 type turn int
 
 const (
 	commitsTurn turn = iota
-	choreTurn        // for one of repair, compaction, renewal and collection
-	collectTurn      // follows a renewal
+	choreTurn        // a repair, a compaction, a renewal, or the deletion of a generation
+	collectTurn      // after a renewal, a deletion may still follow
 	noTurn
 )
 
@@ -49,7 +53,7 @@ const (
 	sealed              // it is the current generation, and needs its mark
 )
 
-// size is that of a log, or of a log with one record for each pair of the content.
+// size measures a log, or the content. For the content, each pair counts as one record.
 type size struct{ records, bytes int64 }
 
 // progress is the state of a round, which begins with the zero value.
@@ -98,7 +102,8 @@ func next(s situation, now time.Time) (action, turn) {
 	case s.turn == choreTurn && !s.stopping:
 		return nextChore(s, now)
 	case s.turn == collectTurn && s.slow && !s.failed && s.collectionDue(now):
-		return doCollect, noTurn // a slow renewal can be due in every round
+		// While writes are slow, a renewal can be due in every round, and no deletion would ever get a turn.
+		return doCollect, noTurn
 	}
 	return endRound, noTurn
 }
@@ -118,8 +123,9 @@ func nextChore(s situation, now time.Time) (action, turn) {
 	return endRound, noTurn
 }
 
-// nextInCompaction lets at most one other write come between two of a compaction. Until the seal, that
-// goes to the old generation, which standbys still follow.
+// nextInCompaction returns the next action while a compaction runs. Between two writes of the compaction, it
+// allows at most one other write: of commits, or of a renewal. Until the seal, that write goes to the old
+// generation, which standbys still follow.
 func nextInCompaction(s situation, now time.Time) action {
 	renew := s.renewal.dueInCompaction(now)
 	switch {
@@ -136,7 +142,7 @@ func nextInCompaction(s situation, now time.Time) action {
 	case s.stage == copying && s.serving:
 		return doCommit
 	case s.stage == catchingUp && s.slow && s.renewal.outlastsSeal(now):
-		return doCopy // saves the waiting commits a slow write
+		return doCopy // commits are waiting for the seal, so do not delay it with a slow renewal
 	case renew:
 		return doRenewAlone
 	}

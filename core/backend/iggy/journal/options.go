@@ -15,8 +15,8 @@ import (
 
 // Options configures a journal. Only Stream is required.
 type Options struct {
-	// Sends, if set, is told which connections an untimed lease names. The journal's own
-	// requests must not depend on it.
+	// Sends, if set, holds back the sends on each connection until an untimed lease names it.
+	// The journal's own requests must bypass it, because they write that lease.
 	Sends driver.SendGate
 	// Stream holds only the journal's topics. It is created if missing.
 	Stream string
@@ -31,7 +31,8 @@ type Options struct {
 	// over (0 means 15s), and must be well above Renew.
 	Renew, TTL time.Duration
 	// Patience is how long commits wait for a stalled log before they fail as
-	// unavailable (0 means 1s). Writes that take over half of it count as slow, and extend it.
+	// unavailable (0 means 1s). A write that takes over half of it counts as slow, and
+	// commits wait longer while writes are slow.
 	Patience time.Duration
 	// FloorBytes and FloorRecords set when a log is compacted: when it exceeds a floor
 	// plus four times its content (0 means 8 MiB and 20,000 records).
@@ -71,7 +72,8 @@ type Options struct {
 	StoreSlowWrites bool
 	// ID is the Journal.Holder, which must never have been used before. The default is random.
 	ID uuid.UUID
-	// Predecessors are the IDs of journals that are closed. A standby does not wait for their leases.
+	// Predecessors are the IDs of earlier owners that are known to have closed the journal. A standby
+	// does not wait for their leases.
 	Predecessors lease.Predecessors
 	// Deployment, if set, connects a standby with the other active gateways.
 	Deployment Deployment

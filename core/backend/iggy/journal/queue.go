@@ -61,7 +61,7 @@ type commitQueue struct {
 	bytes    int64       // of waiting
 	watchdog *time.Timer // between watch and unwatch
 	stalled  bool        // the watchdog has fired
-	refusal  error       // the server's latest since watch, or nil
+	refusal  error       // the server's latest error since watch, or nil
 	ended    error       // why commits are rejected for good
 }
 
@@ -131,7 +131,8 @@ func (q *commitQueue) empty() bool {
 	return len(q.waiting) == 0
 }
 
-// take dequeues the commits for one send.
+// take dequeues the commits for one send. An Amend is sent alone, and an AmendFor does not share a send
+// with an earlier one of the same writer, because each must see its predecessors applied.
 func (q *commitQueue) take() []*commit {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -200,15 +201,16 @@ func (q *commitQueue) stall() error {
 	return q.stallError()
 }
 
-// noteRefusal takes the cause of a stall that may follow.
+// noteRefusal remembers an error of the server. If the queue stalls, that error is reported as the cause.
 func (q *commitQueue) noteRefusal(err error) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	q.refusal = err
 }
 
-// stallError names the cause, so that health lists it once with whatever else it stops. It does not
-// wrap that, which is about another commit. The caller holds q.mu.
+// stallError returns the error of a stalled queue. It includes the text of the server's error, so that the
+// health report can group it with other failures that have the same cause. It does not wrap that error,
+// which belongs to another commit. The caller holds q.mu.
 func (q *commitQueue) stallError() error {
 	if q.refusal == nil {
 		return errStalled
@@ -235,7 +237,7 @@ func (q *commitQueue) lose(cause error) {
 	}
 	what := "journal"
 	if errors.Is(cause, errExpired) || errors.Is(cause, errFenced) || errors.As(cause, new(*OwnedError)) {
-		what = "lease on the journal" // whose content is safe
+		what = "lease on the journal" // the journal's content is safe
 	}
 	q.ended = fmt.Errorf("%w: the gateway has lost its %s in stream %s: %w", backend.ErrUnavailable, what, q.stream, cause)
 	q.log.Error("the gateway has lost its "+what+" and cannot store metadata any more", zap.String("stream", q.stream), zap.Error(cause))

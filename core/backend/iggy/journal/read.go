@@ -31,7 +31,8 @@ func Read(ctx context.Context, server driver.Storage, stream string) (View, erro
 			return nil, fmt.Errorf("journal in stream %s: %w", stream, err)
 		}
 		if l.state.marked {
-			// SlowWrite is only about an owner that still writes.
+			// Without an owner that has written recently, the stored terms are outdated. Remove them, so that
+			// SlowWrite does not report writes that were slow long ago.
 			if _, ok := l.state.terms(); !ok || l.state.released || time.Since(l.written) > lease.SlowMemory {
 				l.state.content.pairs.Set(graceKey, nil)
 			}

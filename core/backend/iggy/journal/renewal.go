@@ -13,28 +13,31 @@ type renewal struct {
 	wrote     time.Time     // when the last successful write ended
 	granted   time.Time     // when the last write that granted the lease began
 
-	// The other fields are about the connections that an untimed lease names.
+	// The other fields matter only for an untimed lease, which names the owner's connections.
 
-	sendsHeld   bool      // sends are waiting for it to name a new connection
-	reconnected bool      // all that it covers are gone, and there are others
-	unlisted    time.Time // when it could name none because the server was unreachable; otherwise zero
+	sendsHeld   bool      // sends are waiting for the lease to name a new connection
+	reconnected bool      // all connections of the last renewal are closed, and new ones are open
+	unlisted    time.Time // when the lease named none because the server was unreachable; otherwise zero
 }
 
 // due reports whether to renew the lease.
 func (r renewal) due(now time.Time) bool {
 	if r.leaseTime > 0 {
-		// After a slow write, the commit that follows from it goes first.
+		// The lease counts from the beginning of a write, so after a slow write a renewal is due at once.
+		// Wait a little, because the caller may send another commit, which renews the lease too.
 		return !lease.Within(r.granted, r.interval, now) && now.Sub(r.wrote) >= r.interval/2
 	}
 	return now.Sub(r.wrote) >= r.interval || r.sendsHeld || r.reconnected ||
 		!r.unlisted.IsZero() && now.Sub(r.unlisted) >= r.interval/5
 }
 
-// dueInCompaction is due between the writes of a compaction, which only a timed lease interrupts.
+// dueInCompaction reports whether to renew the lease between two writes of a compaction. Only a timed
+// lease is renewed there.
 func (r renewal) dueInCompaction(now time.Time) bool { return r.leaseTime > 0 && r.due(now) }
 
-// outlastsSeal reports whether the lease outlasts two more slow writes, of a fifth of its time each.
-// At the end of a compaction, the second is the seal, which renews it.
+// outlastsSeal reports whether a compaction that is catching up can do without a renewal. That is so if the
+// lease outlasts two more slow writes, each of a fifth of the lease time. At the end of a compaction, the
+// second of them is the seal, which renews the lease.
 func (r renewal) outlastsSeal(now time.Time) bool {
 	return lease.Within(r.granted, r.leaseTime*3/7, now)
 }

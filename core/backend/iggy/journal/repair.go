@@ -32,8 +32,8 @@ func (j *Journal) startRepair(ctx context.Context) error {
 	return nil
 }
 
-// repairFailed pauses before the next attempt. The write ends only if there can be none, because which
-// of its entries are in the log is known only after a repair.
+// repairFailed pauses before the next attempt at a repair. The unfinished write keeps waiting, because only
+// a repair shows which of its entries are in the log. It ends only if the journal is lost, or ctx has ended.
 func (j *Journal) repairFailed(ctx context.Context, err error) {
 	j.log.short = true
 	if j.queue.isLost() {
@@ -45,12 +45,14 @@ func (j *Journal) repairFailed(ctx context.Context, err error) {
 
 // reopen returns what the server has left of the current generation, with the content from memory. It
 // claims that log again if the server has lost our claim.
-func (j *Journal) reopen(ctx context.Context, es []*entry) (*topicLog, error) {
-	l, err := j.rereadMarked(ctx, es)
+func (j *Journal) reopen(ctx context.Context, entries []*entry) (*topicLog, error) {
+	l, err := j.rereadMarked(ctx, entries)
+	// If the server has lost the mark, l is an earlier generation. Follow its seals as far as they are ours or
+	// lead no further than our current generation.
 	passed := []*topicLog{j.log}
 	for err == nil && l.state.sealed != 0 && (l.state.sealed <= j.log.number() || l.state.owns(j.holder.id)) {
 		passed = append(passed, l)
-		l, err = j.reread(ctx, l.state.sealed, es)
+		l, err = j.reread(ctx, l.state.sealed, entries)
 	}
 	switch {
 	case outcomeOf(err) == writeFenced:
@@ -60,7 +62,7 @@ func (j *Journal) reopen(ctx context.Context, es []*entry) (*topicLog, error) {
 	case l.state.sealed != 0, l.state.last != none && !slices.Contains(j.log.state.owners, l.state.owner):
 		return nil, fencedBy(l.state.lease) // neither we nor an earlier owner wrote last
 	}
-	for _, e := range missing(es) {
+	for _, e := range missing(entries) {
 		e.payload = nil // it needs a new sequence number
 	}
 	l.state.content, l.state.owners = j.content, j.log.state.owners
@@ -77,8 +79,8 @@ func (j *Journal) reopen(ctx context.Context, es []*entry) (*topicLog, error) {
 
 // rereadMarked replays the newest of our generations that still has its mark, or else the current one.
 // Other gateways look for the lease there, so a repair has to begin there too.
-func (j *Journal) rereadMarked(ctx context.Context, es []*entry) (*topicLog, error) {
-	current, err := j.reread(ctx, j.log.number(), es)
+func (j *Journal) rereadMarked(ctx context.Context, entries []*entry) (*topicLog, error) {
+	current, err := j.reread(ctx, j.log.number(), entries)
 	if err != nil || current.state.marked {
 		return current, err
 	}
@@ -86,7 +88,7 @@ func (j *Journal) rereadMarked(ctx context.Context, es []*entry) (*topicLog, err
 		if number >= current.number() {
 			continue
 		}
-		if l, err := j.reread(ctx, number, es); err != nil || l.state.marked {
+		if l, err := j.reread(ctx, number, entries); err != nil || l.state.marked {
 			return l, err
 		}
 	}
@@ -94,16 +96,16 @@ func (j *Journal) rereadMarked(ctx context.Context, es []*entry) (*topicLog, err
 }
 
 // reread replays one of our generations. It applies the entries that it finds, and marks them as stored.
-func (j *Journal) reread(ctx context.Context, number uint64, es []*entry) (*topicLog, error) {
+func (j *Journal) reread(ctx context.Context, number uint64, entries []*entry) (*topicLog, error) {
 	l := j.stream.open(number)
 	err := l.replay(ctx, func(id iggcon.MessageID, r *record) {
-		if i := slices.IndexFunc(es, func(e *entry) bool { return e.id == id && !e.stored }); i >= 0 {
+		if i := slices.IndexFunc(entries, func(e *entry) bool { return e.id == id && !e.stored }); i >= 0 {
 			j.content.apply(r.changes)
-			es[i].stored = true
+			entries[i].stored = true
 		}
 	})
 	if notFound(err) {
-		if gone := j.stream.present(ctx, l); errors.Is(gone, errGone) {
+		if gone := j.stream.checkExists(ctx, l); errors.Is(gone, errGone) {
 			return nil, gone
 		}
 	}

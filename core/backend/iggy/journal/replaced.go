@@ -6,20 +6,24 @@ import (
 	"time"
 )
 
-// replacedGenerations are kept until their successors are on the server's disk. Iggy deletes a topic
-// durably at once, but cannot be asked to sync one. A power failure would otherwise leave neither.
+// replacedGenerations delays the deletion of old generations until their successors are on the server's disk.
+// Iggy makes the deletion of a topic durable at once, but cannot be asked to sync another topic. If the old
+// generation were deleted at once, a power failure could leave neither the old one nor the new one.
 type replacedGenerations struct {
 	// writeBack is how long the server may have a record only in memory. It is 0 if it syncs every send.
 	writeBack time.Duration
-	until     map[uint64]time.Time
+	until     map[uint64]time.Time // by generation: when it may be deleted
 }
 
 // add keeps a generation for one write-back time.
 func (r *replacedGenerations) add(number uint64) { r.until[number] = time.Now().Add(r.writeBack) }
 
-// inherit keeps the predecessors of the current generation, which is the first of the list and has the given
-// age. It counts the time that has certainly passed, or frequent takeovers would keep all of them. A generation
-// had been replaced when the one after its successor was created.
+// inherit takes over the generations that earlier owners have replaced. newestFirst begins with the current
+// generation, which has been authoritative for at least age.
+//
+// If each new owner waited for a whole write-back time, frequent takeovers would keep all generations for
+// ever. So inherit subtracts the time that has certainly passed. Generation 5, say, had been replaced by 6
+// at the latest when 7 was created.
 func (r *replacedGenerations) inherit(newestFirst []generation, age time.Duration) {
 	clear(r.until)
 	for i := 1; i < len(newestFirst); i++ {

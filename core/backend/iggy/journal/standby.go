@@ -21,11 +21,12 @@ import (
 // errResync makes a standby read the journal from the start.
 var errResync = errors.New("the standby has to read the journal again")
 
-// Deployment is the several active gateways that a standby belongs to.
+// Deployment connects a standby of the journal with the other active gateways. With several active gateways,
+// the controller owns the journal, and each of the others is a standby for it.
 type Deployment interface {
 	// Gone reports whether the owner with a Journal.Holder and a peer address seems dead.
 	Gone(ctx context.Context, holder uuid.UUID, peerAddress string) bool
-	// Observe receives the content, with every change that was stored before a time.
+	// Observe receives the content after a poll. It includes every change that was stored before at.
 	Observe(content View, at time.Time)
 }
 
@@ -43,7 +44,7 @@ type Follower struct {
 	replaced tasks.Signal
 }
 
-// sighting is a successful poll of the journal.
+// sighting is what a standby knew after it had read the journal to its end.
 type sighting struct {
 	holder  uuid.UUID
 	owner   Lease
@@ -61,8 +62,8 @@ func (f *Follower) Owner(within time.Duration) (owner Lease, ok bool) {
 	return last.owner, true
 }
 
-// Lag returns the time since the server last responded to a poll of the standby, which may be
-// replaying a new generation. It is 0 before the first.
+// Lag returns the time since the server last responded to a poll of the standby, or 0 before the
+// first response. The polls that replay a new generation count too.
 func (f *Follower) Lag() time.Duration {
 	if polled := f.polled.Load(); polled != nil {
 		return time.Since(*polled)
@@ -77,7 +78,8 @@ func (f *Follower) responded() {
 	}
 }
 
-// claimed records a valid claim, which proves that the standby had read everything when it was sent.
+// claimed records that the standby has made a valid claim. That proves that its content was complete at
+// the time at, when it sent the claim.
 func (f *Follower) claimed(content *live, at time.Time) {
 	if last := f.last.Load(); last != nil {
 		f.last.Store(&sighting{last.holder, last.owner, at, content})
@@ -103,7 +105,8 @@ func (f *Follower) Holder() (id uuid.UUID, peerAddress string, replaced <-chan s
 	return uuid.Nil, "", replaced
 }
 
-// standBy follows the log until lease.Standby decides to claim it.
+// standBy is how a standby waits for the lease. It polls the log, passes each result to the state machine
+// lease.Standby, and returns nil when that decides to claim. It returns errResync if the log has to be replayed.
 func (a *acquirer) standBy(ctx context.Context, l *topicLog) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -170,7 +173,7 @@ func pollResult(err error) lease.PollResult {
 
 // ownerCheck is the result of checkOwner.
 type ownerCheck struct {
-	last  uint64
+	last  uint64 // the owner's last record when the check began
 	found lease.Finding
 }
 
@@ -211,9 +214,9 @@ func (a *acquirer) awaitPoll(ctx context.Context, checks <-chan ownerCheck) erro
 	}
 }
 
-// poll reads the new records, and shows the content to Options.Deployment if it is certainly
-// current and complete. On a cluster that takes a barrier, which is worth it only while the owner
-// is silent.
+// poll reads the new records. If the content is then certainly current and complete, it passes it to
+// Options.Deployment. On a cluster, polls can lag, so that certainty takes a barrier. The barrier's
+// cost is accepted only while the owner is silent.
 func (a *acquirer) poll(ctx context.Context, l *topicLog) error {
 	began := time.Now()
 	current := a.opts.Deployment != nil && (!l.stale || a.standby.Silence() > a.opts.Renew && a.stream.sync(ctx, l) == nil)

@@ -97,7 +97,7 @@ func TestOwnerStopsBeforeTheTakeover(t *testing.T) {
 				require.Less(t, time.Since(began), testLease)
 				require.ErrorIs(t, former.Err(), errExpired)
 				j := <-active
-				require.InDelta(t, testLease, time.Since(began), float64(lookInterval))
+				require.InDelta(t, testLease, time.Since(began), float64(ownerPollInterval))
 				require.GreaterOrEqual(t, time.Since(began), testLease)
 
 				c.setDead(false)

@@ -52,7 +52,7 @@ func (s *state) apply(offset uint64, r *record) (bool, error) {
 	case !s.owns(r.owner) || s.sealed != 0:
 		return false, nil
 	}
-	if !s.follows(r) {
+	if !s.trackSequence(r) {
 		return false, nil
 	}
 	s.last = offset
@@ -66,7 +66,7 @@ func (s *state) apply(offset uint64, r *record) (bool, error) {
 			s.content.apply(r.changes)
 		}
 	case kindComplete:
-		return true, s.end(r)
+		return true, s.completeContent(r)
 	case kindSeal:
 		s.sealed = r.number
 	case kindMark:
@@ -110,9 +110,11 @@ func (s *state) own(offset uint64, r *record) {
 	clear(s.missing) // they were never acknowledged
 }
 
-// follows tracks the owner's sequence numbers and reports whether the record is
-// new.
-func (s *state) follows(r *record) bool {
+// trackSequence tracks the owner's sequence numbers, and reports whether the record is new and not a duplicate.
+//
+// If record 7 follows record 4, then 5 and 6 are missing. That is no loss yet, because the owner may resend
+// them. But once a record says that all up to 6 were acknowledged, those that are still missing are lost.
+func (s *state) trackSequence(r *record) bool {
 	if r.seq <= s.seq {
 		if _, missed := s.missing[r.seq]; !missed {
 			return false // a duplicate
@@ -137,8 +139,8 @@ func (s *state) follows(r *record) bool {
 	return true
 }
 
-// end verifies a generation's initial content.
-func (s *state) end(r *record) error {
+// completeContent verifies a generation's initial content.
+func (s *state) completeContent(r *record) error {
 	s.complete = true
 	if s.content == nil {
 		return nil

@@ -133,8 +133,9 @@ func (s *stream) createNext(ctx context.Context) (*topicLog, error) {
 	}
 }
 
-// prepare begins to create the generation that createNext will return, if that takes several writes. On a slow
-// server, commits and renewals could not wait for them. It reports whether it has begun, and then calls done later.
+// prepare begins to create the next generation in the background, if the server needs several writes to create
+// a topic. On a slow server, commits and renewals could not wait for those. prepare reports whether it has begun.
+// If so, it calls done when the creation has ended, and createNext then returns that generation.
 func (s *stream) prepare(ctx context.Context, done func()) bool {
 	if !s.caps.StagedCreation || s.prepared != nil {
 		return false
@@ -152,7 +153,7 @@ func (s *stream) prepare(ctx context.Context, done func()) bool {
 	return true
 }
 
-// preparing reports whether createNext would have to wait for that.
+// preparing reports whether a generation is being created in the background.
 func (s *stream) preparing() bool {
 	if s.prepared == nil {
 		return false
@@ -165,7 +166,8 @@ func (s *stream) preparing() bool {
 	}
 }
 
-// stopPreparing waits for its end. The next holder deletes a generation that it leaves.
+// stopPreparing cancels a creation in the background, and waits for it. If that leaves a topic behind, the
+// next owner deletes it.
 func (s *stream) stopPreparing() {
 	if p := s.prepared; p != nil {
 		p.cancel()
@@ -189,7 +191,7 @@ func (s *stream) hasGarbage(now time.Time) bool {
 	return len(s.garbage) > 0
 }
 
-// collect deletes the first discarded generation. After a failure, that one goes last.
+// collect deletes the first generation of the garbage. If that fails, it moves it to the end of the list.
 func (s *stream) collect(ctx context.Context) {
 	number := s.garbage[0]
 	s.garbage = s.garbage[1:]
@@ -199,9 +201,9 @@ func (s *stream) collect(ctx context.Context) {
 	}
 }
 
-// present checks the topic list, because a starting server may wrongly report a
-// topic as missing.
-func (s *stream) present(ctx context.Context, l *topicLog) error {
+// checkExists returns errGone if a log's topic does not exist. It asks for the list of topics, because a
+// starting server may wrongly answer other requests with "not found".
+func (s *stream) checkExists(ctx context.Context, l *topicLog) error {
 	topics, err := s.server.Topics(ctx, l.at.Stream)
 	if err != nil && !notFound(err) {
 		return err
@@ -212,7 +214,7 @@ func (s *stream) present(ctx context.Context, l *topicLog) error {
 	return fmt.Errorf("%w: stream %s, topic %s", errGone, l.at.Stream, l.at.Name)
 }
 
-// sync makes later polls show every acknowledged record.
+// sync sends a barrier, so that later polls show every acknowledged record. A single server needs none.
 func (s *stream) sync(ctx context.Context, l *topicLog) error {
 	if s.caps.Barrier == nil {
 		return nil

@@ -11,14 +11,16 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
 )
 
-// awaitSaved returns once the log does not end with records that the server failed to
-// save (see driver.FailedWrites). That takes a restart of the server. Until then the log must
-// be neither read, because it shows those records, nor written.
+// awaitSaved waits while the log ends with records that the server has failed to write to its disk.
+//
+// Such a server still serves those records from memory, but loses them when it restarts; see
+// driver.FailedWrites. Until that restart, the log must be neither read nor written. known describes
+// the send that has failed, if the caller knows of one.
 func (s *stream) awaitSaved(ctx context.Context, l *topicLog, known driver.FailedSend) error {
 	if s.caps.FailedWrites == nil {
 		return nil
 	}
-	l.follower.responded() // the check takes five polls, and follows a successful request
+	l.follower.responded() // the previous request succeeded, and the check's five polls must not count as lag
 	reported := false
 	for attempt := 0; ; attempt++ {
 		from, unsaved, err := s.caps.FailedWrites.Unsaved(ctx, l.at, 0, known)

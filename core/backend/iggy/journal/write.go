@@ -11,17 +11,18 @@ import (
 var errVoidable = errors.New("the journal has lost or unreadable records, and has not been rewritten yet")
 
 // write is a send to the current generation, from its first attempt until its commits have their results.
-// It outlives its action only if it finds the log short.
+// Usually it ends within one action of the loop. If it finds the log short, it waits in Journal.write until
+// a repair has shown which of its entries are stored.
 type write struct {
 	commits []*commit
 	entries []*entry // new terms, the commits, and the journal's own records
 	began   time.Time
 
-	repairs   int  // attempts so far
-	postpones bool // it has made a compaction fail, so the next one is delayed from its end
+	repairs   int  // how many repairs have been attempted for this write
+	postpones bool // the write has made a compaction fail, so the next one is delayed from the write's end
 
-	renews  bool     // it has a renewal
-	covered []string // the connections that may carry sends once that is stored
+	renews  bool     // the entries include a renewal
+	covered []string // the connections that may carry sends once the renewal is stored
 }
 
 // newWrite returns a write of commits and of the journal's own entries.
@@ -55,8 +56,8 @@ func (j *Journal) commit(ctx context.Context) error {
 	return j.send(ctx, j.newWrite(commits))
 }
 
-// renew takes the queued commits along, so that they do not wait for two slow writes. A failure needs
-// no more than another attempt: if the server is down, nobody else can claim the lease either.
+// renew writes a renewal. The queued commits go into the same send, so that they do not wait for two slow
+// writes. After a failure, it is enough to try again: if the server is down, nobody else can claim the lease either.
 func (j *Journal) renew(ctx context.Context) error {
 	renewal := j.holder.renewEntry(ctx)
 	w := j.newWrite(j.dequeue(), renewal)
@@ -70,7 +71,7 @@ func (j *Journal) send(ctx context.Context, w *write) error {
 	j.write = w
 	err := errShort
 	if !j.log.short {
-		err = j.check(j.holder.append(ctx, j.log, missing(w.entries)...))
+		err = j.noteOutcome(j.holder.append(ctx, j.log, missing(w.entries)...))
 	}
 	switch outcomeOf(err) {
 	case writeShort:
@@ -84,8 +85,8 @@ func (j *Journal) send(ctx context.Context, w *write) error {
 	return err
 }
 
-// check acts on what the error of a write says about the current generation, and returns it.
-func (j *Journal) check(err error) error {
+// noteOutcome notes that the log is short or the journal is lost, if the error of a write says so. It returns that error.
+func (j *Journal) noteOutcome(err error) error {
 	switch outcomeOf(err) {
 	case writeShort:
 		j.log.short = true
