@@ -63,22 +63,24 @@ func acquire(ctx context.Context, s *stream, h *holder, opts Options) (*topicLog
 
 // run repeats attempt until it succeeds, ctx ends, or an error shows that further attempts are useless.
 func (a *acquirer) run(ctx context.Context) error {
-	restarts, stuck := 0, rate.Sometimes{Interval: time.Minute}
+	restarts := 0
+	stuck := rate.Sometimes{Interval: time.Minute}
 	for attempt := 0; ; attempt++ {
 		err := a.attempt(ctx)
 		if errors.Is(err, errShort) {
 			a.witness.report(err)
 		}
-		owned := new(OwnedError)
+		owned := errors.As(err, new(*OwnedError))
 		switch {
 		case err == nil:
 			return nil
-		case a.opts.Standby && (errors.Is(err, errResync) || errors.As(err, &owned)):
+		case a.opts.Standby && (owned || errors.Is(err, errResync)): // a standby waits for as long as it takes
 			restarts, attempt = 0, 0
-		case errors.As(err, &owned), errors.As(err, new(refusal)), errors.Is(err, backend.ErrStorage), driver.Code(err) == ierror.UnauthorizedCode:
+		case owned, isFinal(err):
 			return err
-		case errors.Is(err, errMoved), errors.Is(err, errShort), errors.Is(err, errGone), errors.Is(err, errFenced), notFound(err):
-			if restarts++; restarts == maxRestarts {
+		case showsChangedLog(err):
+			restarts++
+			if restarts == maxRestarts {
 				return fmt.Errorf("%w: %w", backend.ErrStorage, err)
 			}
 		}
@@ -89,6 +91,16 @@ func (a *acquirer) run(ctx context.Context) error {
 			stuck.Do(func() { a.opts.Log.Warn("cannot open the gateway's journal; will retry", zap.Error(err)) })
 		}
 	}
+}
+
+// isFinal reports whether another attempt would get the same error.
+func isFinal(err error) bool {
+	return errors.As(err, new(refusal)) || errors.Is(err, backend.ErrStorage) || driver.Code(err) == ierror.UnauthorizedCode
+}
+
+// showsChangedLog reports whether an attempt has failed because the generations or their owner changed meanwhile.
+func showsChangedLog(err error) bool {
+	return errors.Is(err, errMoved) || errors.Is(err, errShort) || errors.Is(err, errGone) || errors.Is(err, errFenced) || notFound(err)
 }
 
 // attempt tries once to become the owner. It schedules other generations for deletion only after its claim.
@@ -105,7 +117,8 @@ func (a *acquirer) attempt(ctx context.Context) error {
 	if n := l.state.lost; n > 0 && !a.opts.AcceptLoss {
 		return fmt.Errorf("%w: topic %s has lost %d records that were acknowledged; committed offsets, groups, configs, users and ACLs may be out of date; %s", backend.ErrStorage, l.at.Name, n, lossRemedy)
 	}
-	l.voidable = l.skipping || l.number() > 1 && !l.state.complete
+	lacksInitialContent := l.number() > 1 && !l.state.complete
+	l.voidable = l.skipping || lacksInitialContent
 	l.obsolete = l.voidable || a.lessDurable[l.number()]
 	if l.skipping {
 		a.opts.Log.Warn("the gateway's journal ends with records that the Iggy server cannot return; if they were acknowledged, the last changes to committed offsets, groups, configs, users or ACLs are lost",
@@ -123,7 +136,8 @@ func (a *acquirer) attempt(ctx context.Context) error {
 
 // takeOver waits for the lease of a log and claims it, unless an earlier attempt has done that.
 func (a *acquirer) takeOver(ctx context.Context, l *topicLog) error {
-	for lost := l.state.lost; !l.state.owns(a.holder.id); {
+	lost := l.state.lost
+	for !l.state.owns(a.holder.id) {
 		wait := a.await
 		if a.opts.Standby {
 			wait = a.standBy
@@ -137,13 +151,15 @@ func (a *acquirer) takeOver(ctx context.Context, l *topicLog) error {
 		if err := a.admit(l.state, uuid.Nil); err != nil {
 			return err
 		}
-		a.claimed, a.holder.inherited = l, max(a.holder.inherited, l.state.version)
+		a.claimed = l
+		a.holder.inherited = max(a.holder.inherited, l.state.version)
 		began := time.Now()
 		if err := a.holder.claim(ctx, l); err != nil {
 			if a.opts.PeerAddress != "" && errors.As(err, new(*OwnedError)) {
 				// Another active gateway has claimed first, and is the controller. This gateway has to renew its
 				// own lease with that one soon, so it goes on following the log instead of replaying it.
-				if a.noteOwner(l.state, began); l.skips == 0 {
+				a.noteOwner(l.state, began)
+				if l.skips == 0 {
 					continue
 				}
 			}
@@ -166,8 +182,12 @@ func (a *acquirer) activate(ctx context.Context, l *topicLog) error {
 	// The claim may be from an earlier attempt, and so may be old. But while writes are slow, a renewal would
 	// delay the start, during which the other active gateways cannot renew their leases. If the claim is
 	// recent, the first commit then serves as the renewal.
-	if a.opts.LeaseTime > 0 && (a.holder.pace.slowWrite(time.Now()) == 0 || !a.holder.held.GrantedWithin(a.opts.LeaseTime/4)) {
-		if err := a.holder.grant(ctx, l, append(a.holder.propose(l), a.holder.renewEntry(ctx))...); err != nil {
+	writesAreSlow := a.holder.pace.slowWrite(time.Now()) != 0
+	claimIsRecent := a.holder.held.GrantedWithin(a.opts.LeaseTime / 4)
+	leaveToFirstCommit := writesAreSlow && claimIsRecent
+	if a.opts.LeaseTime > 0 && !leaveToFirstCommit {
+		entries := append(a.holder.propose(l), a.holder.renewEntry(ctx))
+		if err := a.holder.grant(ctx, l, entries...); err != nil {
 			return err
 		}
 		a.holder.useStoredGrace(l)
@@ -185,7 +205,13 @@ func (a *acquirer) releaseClaim(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, closeTimeout)
 	defer cancel()
 	// The claim may have been stored without a response.
-	if a.stream.sync(ctx, a.claimed) == nil && a.claimed.catchUp(ctx, nil, false) == nil && a.claimed.state.owns(a.holder.id) {
+	if err := a.stream.sync(ctx, a.claimed); err != nil {
+		return
+	}
+	if err := a.claimed.catchUp(ctx, nil, false); err != nil {
+		return
+	}
+	if a.claimed.state.owns(a.holder.id) {
 		a.holder.release(ctx, a.claimed)
 	}
 }
@@ -200,7 +226,8 @@ func (a *acquirer) find(ctx context.Context) (*topicLog, error) {
 	var numbers []uint64
 	a.lessDurable = map[uint64]bool{}
 	for _, g := range found {
-		numbers, a.lessDurable[g.number] = append(numbers, g.number), a.stream.lessDurable(g)
+		numbers = append(numbers, g.number)
+		a.lessDurable[g.number] = a.stream.lessDurable(g)
 	}
 	for _, n := range numbers {
 		l, err := a.replay(ctx, n)
@@ -238,7 +265,8 @@ func (a *acquirer) followSeals(ctx context.Context, l *topicLog) (*topicLog, err
 		if err != nil {
 			return nil, err
 		}
-		if l = next; l.state.complete {
+		l = next
+		if l.state.complete {
 			whole = l
 		}
 	}
@@ -250,7 +278,8 @@ func (a *acquirer) followSeals(ctx context.Context, l *topicLog) (*topicLog, err
 	}
 	a.opts.Log.Warn("the gateway's journal is incomplete; continuing with the content of an earlier generation",
 		zap.String("topic", l.at.Name), zap.String("earlier_topic", whole.at.Name))
-	l.state.content, l.state.version = whole.state.content, max(l.state.version, whole.state.version)
+	l.state.content = whole.state.content
+	l.state.version = max(l.state.version, whole.state.version)
 	return l, nil
 }
 
@@ -270,7 +299,10 @@ func (a *acquirer) replay(ctx context.Context, number uint64) (*topicLog, error)
 // await is how a gateway that is no standby waits for the lease. It returns nil once the owner has released
 // the lease, has disconnected, or has been silent until its lease expired. It returns *OwnedError if the owner writes.
 func (a *acquirer) await(ctx context.Context, l *topicLog) error {
-	s, start, gone, logged := l.state, time.Now(), 0, false
+	s := l.state
+	start := time.Now()
+	gone := 0 // consecutive polls for which the server has listed none of the owner's connections
+	logged := false
 	for s.last != none && !s.released && time.Since(start) < a.expiry(s.lease) {
 		if departed(ctx, a.stream.caps.Peers, s.lease.addresses) {
 			gone++

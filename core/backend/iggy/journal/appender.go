@@ -95,47 +95,54 @@ func (a *appender) append(ctx context.Context, l *topicLog, entries ...*entry) e
 				return err
 			}
 		}
+		unanswered := driver.AsUnanswered(err)
 		if l.stale && err == nil && receipt.HasOffset {
 			if err := l.checkReceipt(receipt, sent); err != nil {
 				return err
 			}
-		} else if l.stale && (err == nil || driver.AsUnanswered(err) != nil) {
+		} else if l.stale && (err == nil || unanswered != nil) {
+			// On a cluster, polls cannot show that a record is absent. Resend until a response has an offset.
 			inDoubt = true
 			if err := pause(ctx, attempt); err != nil {
 				return unknown(err)
 			}
 			continue
 		}
-		if lost := driver.AsUnanswered(err); lost != nil {
+		if unanswered != nil {
 			// Settling can end without proof. If the entries were then given up, the next ones would
 			// get their sequence numbers, and count as duplicates once this send has arrived.
-			if lost.Write == driver.NoWriteFailure {
+			if unanswered.Write == driver.NoWriteFailure {
 				inDoubt = true
 			}
-			if err := settle(ctx, lost); err != nil {
+			if err := settle(ctx, unanswered); err != nil {
 				return err
 			}
-			if err := a.stream.awaitSaved(ctx, l, lost.FailedSend(left[sent-1].id, l.next+uint64(sent))); err != nil {
+			failedSend := unanswered.FailedSend(left[sent-1].id, l.next+uint64(sent))
+			if err := a.stream.awaitSaved(ctx, l, failedSend); err != nil {
 				return unknown(err)
 			}
 		}
-		if !errors.Is(err, backend.ErrUnavailable) || errors.Is(err, backend.ErrOutcomeUnknown) {
+		hadNoEffect := errors.Is(err, backend.ErrUnavailable) && !errors.Is(err, backend.ErrOutcomeUnknown)
+		if !hadNoEffect {
 			// Whatever the response was, the log decides what is stored.
 			if err := a.verify(ctx, l, entries, err == nil, seen); err != nil {
 				return err
 			}
 			left = missing(entries)
 		}
-		if err != nil || len(left) < sent {
+		acknowledgedButUnreadable := err == nil && len(left) >= sent
+		if !acknowledgedButUnreadable {
 			unread = gaps.Misses{}
 		} else if unread.Add(time.Now(), unreadLimit) {
 			return fmt.Errorf("%w: stream %s, topic %s, before offset %d", errMisread, l.at.Stream, l.at.Name, l.next)
 		}
-		// Resend the rest of a partly stored group, whose sequence numbers are already
-		// assigned, and anything that was acknowledged but is unreadable.
-		if whole := len(left) == len(entries); whole && !inDoubt && err != nil && !errors.Is(err, backend.ErrOutcomeUnknown) {
+		failed := err != nil && !errors.Is(err, backend.ErrOutcomeUnknown)
+		noneStored := len(left) == len(entries)
+		if failed && noneStored && !inDoubt {
 			return unavailable(err)
 		}
+		// Resend the rest of a partly stored group, whose sequence numbers are already
+		// assigned, and anything that was acknowledged but is unreadable.
 		if len(left) > 0 {
 			if err := pause(ctx, attempt); err != nil {
 				return unknown(err)
@@ -170,7 +177,8 @@ func (a *appender) verify(ctx context.Context, l *topicLog, entries []*entry, ac
 		err := l.catchUp(ctx, entries, acknowledged)
 		// After a barrier, polls no longer lag. If the log then still looks too short, it is.
 		if errors.Is(err, errStale) && a.stream.caps.Barrier != nil && a.stream.sync(ctx, l) == nil {
-			if err = l.catchUp(ctx, entries, acknowledged); errors.Is(err, errStale) {
+			err = l.catchUp(ctx, entries, acknowledged)
+			if errors.Is(err, errStale) {
 				return fmt.Errorf("%w: topic %s had reached %d", errShort, l.at.Name, max(l.next, l.minEnd))
 			}
 		}

@@ -58,9 +58,10 @@ func (c *compaction) copy(ctx context.Context) (err error) {
 // committed while the snapshot was written, and then a record of kindComplete. That record is sent last, and
 // alone. So if a reader finds it, the generation has every commit of the old one, whatever the server has lost after it.
 func (c *compaction) records(yield func(record) bool) {
-	content, changed := c.from.state.content.snapshot(), c.from.state.content.track()
+	content := c.from.state.content.snapshot()
+	endTracking := c.from.state.content.track()
 	more := yieldChunks(content.Scan(""), yield)
-	changes := changed()
+	changes := endTracking()
 	if !more {
 		return
 	}
@@ -90,7 +91,8 @@ func yieldChunks(changes iter.Seq2[string, []byte], yield func(record) bool) boo
 			}
 			chunk, size = chunk[:0], 0
 		}
-		chunk, size = append(chunk, c), size+changeSize(c)
+		chunk = append(chunk, c)
+		size += changeSize(c)
 	}
 	return flush()
 }
@@ -101,7 +103,9 @@ func (c *compaction) seal(ctx context.Context) error {
 	if err := c.holder.grant(ctx, c.from, newEntry(record{kind: kindSeal, number: c.to.number()})); err != nil {
 		return err
 	}
-	c.to.state.content, c.to.state.owners, c.stage = c.from.state.content, c.from.state.owners, sealed
+	c.to.state.content = c.from.state.content
+	c.to.state.owners = c.from.state.owners
+	c.stage = sealed
 	return nil
 }
 
@@ -109,8 +113,13 @@ func (c *compaction) seal(ctx context.Context) error {
 func (c *compaction) mark(ctx context.Context) error {
 	for attempt := 0; !c.to.state.marked; attempt++ {
 		err := c.holder.grant(ctx, c.to, newEntry(record{kind: kindMark}))
-		if o := outcomeOf(err); o == writeShort || o == writeFenced || o != writeStored && pause(ctx, attempt) != nil {
+		switch outcomeOf(err) {
+		case writeShort, writeFenced:
 			return err
+		case writeAbsent, writeUnknown:
+			if pause(ctx, attempt) != nil {
+				return err
+			}
 		}
 	}
 	c.stream.retire(c.from)

@@ -63,6 +63,9 @@ func (d *decoder) count(size uint64) uint64 {
 	return n
 }
 
+// minChangeSize is the size of the shortest encoded change: one byte for each of its two lengths.
+const minChangeSize = 2
+
 // change reads one change. The result aliases the input.
 func (d *decoder) change() (key, value []byte) {
 	key = d.bytes(d.uvarint())
@@ -76,8 +79,9 @@ func (d *decoder) change() (key, value []byte) {
 // needs no memory until it is applied.
 func (d *decoder) changes() []byte {
 	list := d.left
-	for range d.count(2) {
-		if d.change(); d.failed {
+	for range d.count(minChangeSize) {
+		d.change()
+		if d.failed {
 			return nil
 		}
 	}

@@ -67,12 +67,13 @@ func (h *holder) propose(l *topicLog) []*entry {
 	wanted := h.wantedTerms()
 	if wanted.Grace > 0 {
 		h.held.Proposing(wanted.Grace)
-	} else if !h.opts.StoreSlowWrites || wanted.SlowWrite == 0 && SlowWrite(l.state.content) == 0 {
-		return nil
+	} else if !h.opts.StoreSlowWrites || (wanted.SlowWrite == 0 && SlowWrite(l.state.content) == 0) {
+		return nil // there is no grace to promise, and no slow write to report or to withdraw
 	}
 	t, ok := l.state.terms()
-	if ok && t.Owner == h.id && t.Grace == wanted.Grace && t.SlowWrite == wanted.SlowWrite &&
-		(len(wanted.Connections) == 0 || containsAny(wanted.Connections, t.Connections)) {
+	sameDurations := t.Grace == wanted.Grace && t.SlowWrite == wanted.SlowWrite
+	namesOpenConnection := len(wanted.Connections) == 0 || containsAny(wanted.Connections, t.Connections)
+	if ok && t.Owner == h.id && sameDurations && namesOpenConnection {
 		return nil
 	}
 	value, _ := json.Marshal(wanted) // all fields encode

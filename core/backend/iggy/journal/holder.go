@@ -33,12 +33,26 @@ type holder struct {
 }
 
 func newHolder(s *stream, opts Options) *holder {
-	h := &holder{opts: opts, since: time.Now(), peers: noPeers{}, sends: noGate{}, appender: appender{
-		stream: s, id: opts.ID, held: lease.New(cmp.Or(opts.LeaseTime, opts.TTL), cmp.Or(opts.Grace, opts.LeaseTime)),
-		pace: &pace{limit: opts.Patience / 2, log: opts.Log}, expired: func() bool { return false }, refused: func(error) {},
-	}}
+	duration := cmp.Or(opts.LeaseTime, opts.TTL)
+	grace := cmp.Or(opts.Grace, opts.LeaseTime)
+	h := &holder{
+		appender: appender{
+			stream: s,
+			id:     opts.ID,
+			held:   lease.New(duration, grace),
+			pace:   &pace{limit: opts.Patience / 2, log: opts.Log},
+			// OpenDriver replaces these two once the journal is open.
+			expired: func() bool { return false },
+			refused: func(error) {},
+		},
+		opts:  opts,
+		since: time.Now(),
+		peers: noPeers{},
+		sends: noGate{},
+	}
 	if opts.LeaseTime == 0 {
-		h.peers, h.sends = cmp.Or(s.caps.Peers, h.peers), cmp.Or(opts.Sends, h.sends)
+		h.peers = cmp.Or(s.caps.Peers, h.peers)
+		h.sends = cmp.Or(opts.Sends, h.sends)
 	}
 	return h
 }
@@ -92,8 +106,13 @@ func (h *holder) renewEntry(ctx context.Context) *entry {
 func (h *holder) renewal() renewal {
 	local := h.peers.Locals()
 	return renewal{
-		interval: h.opts.Renew, leaseTime: h.opts.LeaseTime, wrote: h.wrote, granted: h.held.Granted(),
-		sendsHeld: h.sends.SendsHeld(), reconnected: len(local) > 0 && !containsAny(local, h.covered), unlisted: h.unlisted,
+		interval:    h.opts.Renew,
+		leaseTime:   h.opts.LeaseTime,
+		wrote:       h.wrote,
+		granted:     h.held.Granted(),
+		sendsHeld:   h.sends.SendsHeld(),
+		reconnected: len(local) > 0 && !containsAny(local, h.covered),
+		unlisted:    h.unlisted,
 	}
 }
 
@@ -103,7 +122,8 @@ func (h *holder) renewal() renewal {
 // wait for a full TTL, even if this gateway has exited. The same holds if the server is unreachable now, so
 // in that case describe arranges an early renewal.
 func (h *holder) describe(ctx context.Context) Lease {
-	h.covered, h.unlisted = h.peers.Locals(), time.Time{}
+	h.covered = h.peers.Locals()
+	h.unlisted = time.Time{}
 	clients, err := h.clients(ctx)
 	if driver.IsUnreachable(err) {
 		h.unlisted = time.Now()

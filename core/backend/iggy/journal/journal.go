@@ -131,7 +131,9 @@ func (j *Journal) Commit(ctx context.Context, changes []Change) error {
 
 // submit queues a commit with its encoded changes, if they are known, and waits for the result.
 func (j *Journal) submit(ctx context.Context, c *commit, changes []byte) error {
-	c.entry, c.done, c.size = newEntry(record{kind: kindChanges, changes: changes}), make(chan struct{}), max(c.size, len(changes))
+	c.entry = newEntry(record{kind: kindChanges, changes: changes})
+	c.done = make(chan struct{})
+	c.size = max(c.size, len(changes))
 	if j.expired() {
 		return j.Err()
 	}

@@ -42,7 +42,7 @@ func (l *live) apply(list []byte) {
 	defer l.mu.Unlock()
 	var applied []Change
 	d := decoder{left: list}
-	for range d.count(2) {
+	for range d.count(minChangeSize) {
 		key, value := d.change()
 		c := Change{Key: string(key), Value: bytes.Clone(value)}
 		l.pairs.Set(c.Key, c.Value)

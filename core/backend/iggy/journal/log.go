@@ -138,9 +138,11 @@ func (l *topicLog) send(ctx context.Context, owner uuid.UUID, entries []*entry) 
 func (l *topicLog) catchUp(ctx context.Context, entries []*entry, acknowledged bool) error {
 	left := missing(entries)
 	if acknowledged {
-		if alone, err := l.areOnlyNewRecords(ctx, left); err != nil {
+		alone, err := l.areOnlyNewRecords(ctx, left)
+		if err != nil {
 			return err
-		} else if alone {
+		}
+		if alone {
 			return l.takeOwn(left)
 		}
 	}
@@ -176,8 +178,13 @@ func (l *topicLog) areOnlyNewRecords(ctx context.Context, entries []*entry) (boo
 		}
 		return false, err
 	}
-	return len(p.Messages) > 0 && p.Messages[0].Header.Id == entries[0].id && p.Messages[0].Header.Offset == l.next &&
-		p.Current+1 == l.next+uint64(len(entries)), nil
+	if len(p.Messages) == 0 {
+		return false, nil
+	}
+	first := &p.Messages[0].Header
+	beginsWithOurs := first.Id == entries[0].id && first.Offset == l.next
+	endsWithOurs := p.Current+1 == l.next+uint64(len(entries))
+	return beginsWithOurs && endsWithOurs, nil
 }
 
 // checkTail checks that the log still has the same message before next. A log
@@ -252,23 +259,25 @@ func (l *topicLog) poll(ctx context.Context, offset uint64, count uint64) (drive
 
 // read applies all messages before end, and calls seen for each valid record.
 func (l *topicLog) read(ctx context.Context, end uint64, seen func(iggcon.MessageID, *record)) error {
-	empty := 0
+	empty := 0 // consecutive polls of the offset next that have returned nothing
 	l.minEnd = max(l.minEnd, end)
 	for l.next < end {
 		n := min(l.limit, end-l.next)
 		p, err := l.poll(ctx, l.next, n)
+		gotNothing := err == nil && len(p.Messages) == 0
+		unreadable := driver.Unreadable(err)
 		switch {
-		case l.sparse && err == nil && len(p.Messages) == 0 && l.next == 0 && p.Current+1 == end:
+		case l.sparse && gotNothing && l.next == 0 && p.Current+1 == end:
 			// The driver has checked that the log is empty. A power failure can leave it so, and keep its offsets.
 			l.skip(end, errors.New("the topic has lost all its messages"))
 			continue
-		case l.sparse && (driver.Unreadable(err) || err == nil && len(p.Messages) == 0):
+		case l.sparse && (unreadable || gotNothing):
 			return driver.FailedRead(l.at, 0) // only a later message proves a gap
-		case (driver.Unreadable(err) || errors.Is(err, driver.ErrReplyTooLarge) || err == nil && len(p.Messages) == 0) && n > 1:
+		case n > 1 && (unreadable || gotNothing || errors.Is(err, driver.ErrReplyTooLarge)):
 			// One message of a failed write makes the server return nothing for the whole range.
 			l.limit = n / 2
 			continue
-		case driver.Unreadable(err):
+		case unreadable:
 			if err := l.recoverOrSkip(ctx, end, err, seen); err != nil {
 				return err
 			}
@@ -276,6 +285,7 @@ func (l *topicLog) read(ctx context.Context, end uint64, seen func(iggcon.Messag
 		case err != nil:
 			return err
 		case len(p.Messages) > 0 && l.sparse && p.Messages[0].Header.Offset >= end:
+			// The next message lies beyond end, so the rest of the range is a gap.
 			l.next, l.tail = end, iggcon.MessageID{}
 			continue
 		case len(p.Messages) > 0:
@@ -285,9 +295,11 @@ func (l *topicLog) read(ctx context.Context, end uint64, seen func(iggcon.Messag
 			empty = 0
 			continue
 		}
+		// A poll of this one offset has returned nothing. The server may be slow to show the message, may be
+		// unable to find it by its offset, or may not have it.
 		empty++
-		last := empty >= l.pollLimit(end)
-		if l.misread || last {
+		isLastPoll := empty >= l.pollLimit(end)
+		if l.misread || isLastPoll {
 			there, err := l.readFromFound(ctx, end, seen)
 			if err != nil {
 				return err
@@ -297,7 +309,7 @@ func (l *topicLog) read(ctx context.Context, end uint64, seen func(iggcon.Messag
 				continue
 			}
 		}
-		if last {
+		if isLastPoll {
 			l.skip(l.next+1, errors.New("no message at this offset"))
 			empty = 0
 		} else if err := pause(ctx, empty); err != nil {
@@ -312,7 +324,9 @@ func (l *topicLog) read(ctx context.Context, end uint64, seen func(iggcon.Messag
 // enough. The start of the run and the end of the log get all polls, in case the
 // server is just slow to show them.
 func (l *topicLog) pollLimit(end uint64) int {
-	if l.skipping && (l.misread || l.next-l.hole >= longRun) && l.next+1 < end {
+	inLongRun := l.skipping && (l.misread || l.next-l.hole >= longRun)
+	isLastOffset := l.next+1 >= end
+	if inLongRun && !isLastOffset {
 		return 1
 	}
 	return emptyPolls

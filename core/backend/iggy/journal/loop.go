@@ -71,11 +71,13 @@ func (j *Journal) round(ctx context.Context) {
 	var p progress
 	for {
 		now := time.Now()
-		if p.last, p.turn = next(j.situation(p, now), now); p.last == endRound {
+		p.last, p.turn = next(j.situation(p, now), now)
+		if p.last == endRound {
 			return
 		}
 		err := j.do(ctx, p.last)
-		if p.failed = err != nil; p.failed && j.compaction != nil {
+		p.failed = err != nil
+		if p.failed && j.compaction != nil {
 			j.abandonCompaction(ctx, err)
 		}
 	}
@@ -84,11 +86,21 @@ func (j *Journal) round(ctx context.Context) {
 // situation gathers the input of next.
 func (j *Journal) situation(p progress, now time.Time) situation {
 	s := situation{
-		progress: p, stopping: j.Err() != nil, slow: j.holder.pace.slowWrite(now) > 0, unfinished: j.write != nil, renewal: j.holder.renewal(),
-		short: j.log.short, obsolete: j.log.obsolete, damaged: j.log.flawed(),
-		log: size{j.log.state.records, j.log.state.bytes}, floor: size{j.opts.FloorRecords, j.opts.FloorBytes}, compactAfter: j.compactAfter,
-		garbage: j.log.state.marked && !j.log.short && j.stream.hasGarbage(now), collectAfter: j.stream.collectAfter,
-		preparing: j.stream.preparing(),
+		progress:     p,
+		stopping:     j.Err() != nil,
+		slow:         j.holder.pace.slowWrite(now) > 0,
+		unfinished:   j.write != nil,
+		renewal:      j.holder.renewal(),
+		short:        j.log.short,
+		obsolete:     j.log.obsolete,
+		damaged:      j.log.flawed(),
+		log:          size{j.log.state.records, j.log.state.bytes},
+		floor:        size{j.opts.FloorRecords, j.opts.FloorBytes},
+		compactAfter: j.compactAfter,
+		// Older generations are still needed while the current one is unmarked or short.
+		garbage:      j.log.state.marked && !j.log.short && j.stream.hasGarbage(now),
+		collectAfter: j.stream.collectAfter,
+		preparing:    j.stream.preparing(),
 	}
 	s.content.records, s.content.bytes = j.content.size()
 	if c := j.compaction; c != nil {
@@ -115,10 +127,12 @@ func (j *Journal) do(ctx context.Context, a action) error {
 	case doResend:
 		return j.send(ctx, j.write)
 	case doCompact:
-		if !j.log.obsolete && !j.log.flawed() && j.stream.prepare(ctx, j.queue.notify) {
+		urgent := j.log.obsolete || j.log.flawed()
+		if !urgent && j.stream.prepare(ctx, j.queue.notify) {
 			return nil // the topic is created in the background; next chooses doCompact again when it exists
 		}
-		j.compaction = &compaction{holder: j.holder, stream: j.stream, from: j.log, stage: copying, serving: !j.log.obsolete && !j.log.misread}
+		serving := !j.log.obsolete && !j.log.misread
+		j.compaction = &compaction{holder: j.holder, stream: j.stream, from: j.log, stage: copying, serving: serving}
 	case doCopy:
 		if err := c.copy(ctx); err != nil {
 			return err

@@ -151,16 +151,21 @@ func nextInCompaction(s situation, now time.Time) action {
 
 // compactionDue reports whether the log has to be replaced, or is much larger than its content.
 func (s situation) compactionDue(now time.Time) bool {
-	if now.Before(s.compactAfter) || s.preparing && !s.damaged && !s.obsolete {
+	switch {
+	case now.Before(s.compactAfter):
+		return false
+	case s.damaged || s.obsolete:
+		return true
+	case s.preparing:
 		return false
 	}
 	factor := int64(1)
 	if s.slow {
 		factor = slowPostponement
 	}
-	return s.damaged || s.obsolete ||
-		s.log.bytes/factor > s.floor.bytes+growth*s.content.bytes ||
-		s.log.records/factor > s.floor.records+growth*s.content.records
+	tooManyBytes := s.log.bytes/factor > s.floor.bytes+growth*s.content.bytes
+	tooManyRecords := s.log.records/factor > s.floor.records+growth*s.content.records
+	return tooManyBytes || tooManyRecords
 }
 
 func (s situation) collectionDue(now time.Time) bool { return s.garbage && now.After(s.collectAfter) }

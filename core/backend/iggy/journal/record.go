@@ -126,8 +126,9 @@ func (r *record) appendBody(b []byte) []byte {
 
 // version returns the lowest version that can hold the record.
 func (r *record) version() byte {
-	d, version := decoder{left: r.changes}, max(recordVersion, min(r.lease.version, peerVersion))
-	for range d.count(2) {
+	version := max(recordVersion, min(r.lease.version, peerVersion))
+	d := decoder{left: r.changes}
+	for range d.count(minChangeSize) {
 		switch key, _ := d.change(); string(key) {
 		case KeyRewrittenTopics:
 			return RewriteVersion

@@ -27,8 +27,9 @@ func (r renewal) due(now time.Time) bool {
 		// Wait a little, because the caller may send another commit, which renews the lease too.
 		return !lease.Within(r.granted, r.interval, now) && now.Sub(r.wrote) >= r.interval/2
 	}
-	return now.Sub(r.wrote) >= r.interval || r.sendsHeld || r.reconnected ||
-		!r.unlisted.IsZero() && now.Sub(r.unlisted) >= r.interval/5
+	idle := now.Sub(r.wrote) >= r.interval
+	shouldListAgain := !r.unlisted.IsZero() && now.Sub(r.unlisted) >= r.interval/5
+	return idle || r.sendsHeld || r.reconnected || shouldListAgain
 }
 
 // dueInCompaction reports whether to renew the lease between two writes of a compaction. Only a timed

@@ -28,7 +28,8 @@ func (j *Journal) startRepair(ctx context.Context) error {
 		j.repairFailed(ctx, err)
 		return err
 	}
-	j.log, j.compaction = l, &compaction{holder: j.holder, stream: j.stream, from: l, stage: copying, repair: true}
+	j.log = l
+	j.compaction = &compaction{holder: j.holder, stream: j.stream, from: l, stage: copying, repair: true}
 	return nil
 }
 

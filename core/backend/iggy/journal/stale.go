@@ -18,7 +18,9 @@ var errStale = fmt.Errorf("%w: the Iggy server has not caught up with the journa
 // checkFresh returns errStale if the response to a poll from an offset is out of date.
 func (l *topicLog) checkFresh(offset uint64, p driver.Polled) error {
 	known := max(l.next, l.minEnd)
-	if l.stale && (p.Current+1 < known || known > 0 && offset == 0 && len(p.Messages) == 0) {
+	endsEarly := p.Current+1 < known
+	seemsEmpty := known > 0 && offset == 0 && len(p.Messages) == 0
+	if l.stale && (endsEarly || seemsEmpty) {
 		return errStale
 	}
 	return nil

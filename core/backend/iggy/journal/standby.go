@@ -110,12 +110,15 @@ func (f *Follower) Holder() (id uuid.UUID, peerAddress string, replaced <-chan s
 func (a *acquirer) standBy(ctx context.Context, l *topicLog) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	s, skips, polled := l.state, l.skips, time.Now()
+	s := l.state
+	skips := l.skips
+	polled := time.Now() // when a poll last succeeded
 	if err := a.admit(s, uuid.Nil); err != nil {
 		return err
 	}
 	checks := make(chan ownerCheck)
-	for action := a.standby.Replayed(polled, a.owner(s)); action != lease.Claim; {
+	action := a.standby.Replayed(polled, a.owner(s))
+	for action != lease.Claim {
 		a.noteOwner(s, polled)
 		if action == lease.Check {
 			a.checkOwner(ctx, s, checks)
@@ -134,6 +137,7 @@ func (a *acquirer) standBy(ctx context.Context, l *topicLog) error {
 		case err == nil:
 			polled = time.Now()
 		case errors.Is(err, errStale) && time.Since(polled) > a.opts.LeaseTime, !driver.IsUnreachable(err):
+			// An outage is waited out. After any other error, or polls that lag for a whole lease, begin again.
 			return fmt.Errorf("%w: %w", errResync, err)
 		}
 		if s.last != before && !s.released {
@@ -151,7 +155,8 @@ func (a *acquirer) standBy(ctx context.Context, l *topicLog) error {
 
 // owner describes the owner of a log to lease.Standby.
 func (a *acquirer) owner(s *state) lease.Owner {
-	o := lease.Owner{Last: s.last, Stopped: s.last == none || s.released || a.opts.Predecessors.Has(s.owner), Duration: a.expiry(s.lease)}
+	stopped := s.last == none || s.released || a.opts.Predecessors.Has(s.owner)
+	o := lease.Owner{Last: s.last, Stopped: stopped, Duration: a.expiry(s.lease)}
 	if t, ok := s.terms(); ok {
 		o.Grace = t.Grace
 	}
@@ -219,7 +224,11 @@ func (a *acquirer) awaitPoll(ctx context.Context, checks <-chan ownerCheck) erro
 // cost is accepted only while the owner is silent.
 func (a *acquirer) poll(ctx context.Context, l *topicLog) error {
 	began := time.Now()
-	current := a.opts.Deployment != nil && (!l.stale || a.standby.Silence() > a.opts.Renew && a.stream.sync(ctx, l) == nil)
+	current := a.opts.Deployment != nil
+	if current && l.stale {
+		ownerIsSilent := a.standby.Silence() > a.opts.Renew
+		current = ownerIsSilent && a.stream.sync(ctx, l) == nil
+	}
 	err := l.follow(ctx)
 	if current && err == nil && l.state.sealed == 0 && l.skips == 0 {
 		a.opts.Deployment.Observe(l.state.content, began)

@@ -103,7 +103,10 @@ func (s *state) claim(offset uint64, r *record) bool {
 }
 
 func (s *state) own(offset uint64, r *record) {
-	s.owner, s.lease, s.released, s.last = r.owner, r.lease, false, offset
+	s.owner = r.owner
+	s.lease = r.lease
+	s.released = false
+	s.last = offset
 	s.owners = append(s.owners, r.owner)
 	s.version = max(s.version, r.lease.version)
 	s.seq = r.seq

@@ -180,7 +180,9 @@ func (s *stream) discard(l *topicLog) { s.garbage = append(s.garbage, l.number()
 
 // retire schedules the deletion of a replaced generation.
 func (s *stream) retire(l *topicLog) {
-	if s.replaced.add(l.number()); !l.state.marked { // its predecessors still stand in for it
+	s.replaced.add(l.number())
+	if !l.state.marked {
+		// A gateway that starts reads the newest marked generation first, which is then a predecessor of l.
 		s.replaced.extend()
 	}
 }
@@ -196,7 +198,8 @@ func (s *stream) collect(ctx context.Context) {
 	number := s.garbage[0]
 	s.garbage = s.garbage[1:]
 	if err := s.server.DeleteTopic(ctx, s.topic(number)); err != nil && !notFound(err) {
-		s.garbage, s.collectAfter = append(s.garbage, number), time.Now().Add(retryAfter)
+		s.garbage = append(s.garbage, number)
+		s.collectAfter = time.Now().Add(retryAfter)
 		s.log.Warn("cannot delete an old journal generation; will retry", zap.String("topic", topicName(number)), zap.Error(err))
 	}
 }

@@ -27,7 +27,9 @@ func (w *witness) remember(l *topicLog) {
 
 // compare reports a loss if the current generation, which has just been replayed, ends before the remembered record.
 func (w *witness) compare(l *topicLog) {
-	if l.number() < w.generation || l.number() == w.generation && l.next <= w.last {
+	lostGeneration := l.number() < w.generation
+	lostRecords := l.number() == w.generation && l.next <= w.last
+	if lostGeneration || lostRecords {
 		w.report(fmt.Errorf("%w: topic %s ends at offset %d, but %s had a record at %d", errShort, l.at.Name, l.next, topicName(w.generation), w.last))
 	}
 }
