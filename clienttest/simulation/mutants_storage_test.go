@@ -26,8 +26,8 @@ var storageMutants = []mutant{
 		batchFormat, "phantom: ",
 	},
 	{
-		"compaction takes records to be the size of their marker", "end",
-		"err != nil || d.bytes < cfg.SegmentBytes", "err != nil || extent.End-from < cfg.SegmentBytes/200",
+		"compaction takes records to be the size of their marker", "fillsSegment",
+		"return d.bytes >= cfg.SegmentBytes, nil", "return end-d.from >= cfg.SegmentBytes/200, nil",
 		both(onIggy, with("changelog")), "compaction makes no progress",
 	},
 	{
