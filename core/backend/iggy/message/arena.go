@@ -5,8 +5,8 @@ package message
 type arena struct {
 	piece []byte // the latest piece
 	at    int    // where its free part begins
-	used  int    // bytes that were handed out since reset
-	want  int    // the size that would have sufficed before reset
+	used  int    // the bytes that have been handed out since the last reset
+	want  int    // the size of the next piece, as reset has chosen it; 0 once that piece exists
 }
 
 const (
@@ -30,11 +30,12 @@ func (a *arena) take(n int) []byte {
 	return a.piece[a.at-n : a.at-n : a.at]
 }
 
-// rewind makes the latest piece available again.
+// rewind makes the latest piece available again. The slices that were taken from it must no longer be used.
 func (a *arena) rewind() { a.at, a.used = 0, 0 }
 
-// reset makes the memory available again. The next use gets one piece that fits the last use,
-// so similar uses allocate nothing, and small ones do not hold a large piece.
+// reset is like rewind, but also adapts the memory to the use that has just ended. If that needed several
+// pieces, or much less than the latest one, the next use gets a single piece of a fitting size. So a series of
+// similar batches allocates nothing, and small batches do not keep a large piece alive.
 func (a *arena) reset() {
 	if size := max(a.used+a.used/4, firstPiece); a.used > len(a.piece) || len(a.piece) > 2*size {
 		a.piece, a.want = nil, min(size, keptPiece)

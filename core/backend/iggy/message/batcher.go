@@ -88,13 +88,14 @@ type appending struct {
 	*Batcher
 	want  Want
 	out   []byte // dst with the batches that are finished
-	start int    // where they begin
+	start int    // the length of dst, at which those batches begin
 	done  Batched
-	begin int64 // the offset that the next batch covers first
+	begin int64 // the offset at which the next batch begins, so that it covers any gap before its first record
 
-	open        bool  // a batch is being built after the end of out
+	// These describe the batch that is being built after the end of out, if open is true.
+	open        bool
 	base        int64 // its base offset
-	baseTime    int64
+	baseTime    int64 // its base timestamp
 	last        int64 // the offset of its last record
 	codec       record.Codec
 	transaction transaction
@@ -147,7 +148,7 @@ func (a *appending) message(m *Message) bool {
 	return true
 }
 
-// add adds a record to the batch that is open, or to a new one.
+// add adds the decoded record to the open batch, or else to a new batch. It returns false if it does not fit.
 func (a *appending) add(m *Message, timestamp int64) bool {
 	offset, r, codec := int64(m.Header.Offset), &a.decoder.record, a.Codec
 	if a.ProducerCodec && a.decoder.marks.codec != record.None {
@@ -184,7 +185,7 @@ func (a *appending) add(m *Message, timestamp int64) bool {
 func (a *appending) addSimilar(messages []Message) {
 	d := &a.decoder
 	if a.done.Next != a.last+1 {
-		return // the decoder holds a message that was left out
+		return // the last decoded message was skipped, so the decoder does not describe the last record
 	}
 	n, offset := 0, a.done.Next
 	for ; n < len(messages); n, offset = n+1, offset+1 {

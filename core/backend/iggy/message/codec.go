@@ -37,7 +37,8 @@ func SameRecord(stored, sent *Message) bool {
 	return bytes.Equal(storedBefore, sentBefore) && bytes.Equal(storedAfter, sentAfter)
 }
 
-// cutCodec returns the user headers before and after the codec's place, behind the version.
+// cutCodec returns the user headers before and after the codec header, which directly follows the version
+// header if it is present.
 func cutCodec(block []byte) (before, after []byte) {
 	at := min(len(plainBlock), len(block))
 	if e, rest, ok := cutEntry(block[at:]); ok && string(e.key) == headerCodec {

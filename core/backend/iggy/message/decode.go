@@ -41,10 +41,11 @@ func Timestamp(m *Message, logAppendTime bool) (int64, error) {
 	return d.time(m, logAppendTime), nil
 }
 
-// decoders are those that wait for another Timestamp.
+// decoders lets calls of Timestamp reuse the memory of a decoder.
 var decoders sync.Pool
 
-// decoder reads one message after another. The messages must not change until forget.
+// decoder converts messages into records, one after another. It keeps references to the last message, so
+// the messages must not change until forget is called.
 type decoder struct {
 	// These describe the last message. The record's key and value alias it.
 	record      record.Record
@@ -52,14 +53,14 @@ type decoder struct {
 	transaction transaction
 	marks       marks
 
-	// block is the user headers that marks and the record's headers come from, if parsed is
-	// true. Neighbours often have the same ones.
+	// block is the encoded user headers from which marks and the record's headers were parsed, if parsed
+	// is true. Consecutive messages often have the same user headers, which are then parsed only once.
 	block  []byte
 	parsed bool
 	name   []byte // memory for a repaired header name
 }
 
-// keptHeaders is the largest memory for headers that forget keeps.
+// keptHeaders is the size of the largest buffer for headers that a decoder keeps for reuse.
 const keptHeaders = 1 << 20
 
 // forget drops all references to messages.
@@ -88,7 +89,8 @@ func (d *decoder) decode(m *Message) error {
 // native reports whether an Iggy client wrote the last message.
 func (d *decoder) native() bool { return d.marks.version == nil }
 
-// plain reports whether the last message's payload is its value, and its origin time its timestamp.
+// plain reports whether the last message needs no special decoding: its payload is the record's value,
+// and its origin timestamp is the record's timestamp.
 func (d *decoder) plain() bool {
 	return d.marks.envelope == nil && d.marks.value == nil && d.marks.timestamp == nil
 }
@@ -117,7 +119,8 @@ func (d *decoder) resetHeaders() {
 	}
 }
 
-// nativeHeaders reads what an Iggy client wrote, which is known to be well-formed.
+// nativeHeaders makes all user headers of a native client's message the record's headers. The caller has
+// checked that the block is well-formed.
 func (d *decoder) nativeHeaders(block []byte) {
 	d.marks = marks{}
 	d.resetHeaders()
@@ -128,9 +131,9 @@ func (d *decoder) nativeHeaders(block []byte) {
 	}
 }
 
-// nameOf returns the name of a header for the key of a native client's. Kafka's
-// names are text, and some clients fail on others, while keys may be any bytes.
-// Each run of invalid bytes becomes one replacement character.
+// nameOf converts the key of a native client's user header into the name of a Kafka header. The key may be
+// any bytes, but some Kafka clients fail on a name that is not UTF-8. So each run of invalid bytes becomes one
+// replacement character.
 func (d *decoder) nameOf(key []byte) []byte {
 	if utf8.Valid(key) {
 		return key
@@ -147,7 +150,7 @@ func (d *decoder) nameOf(key []byte) []byte {
 	return d.name
 }
 
-// notNil keeps a value of no bytes apart from null.
+// notNil returns an empty slice for nil, because a nil value would mean null.
 func notNil(b []byte) []byte {
 	if b == nil {
 		return []byte{}
@@ -155,7 +158,7 @@ func notNil(b []byte) []byte {
 	return b
 }
 
-// marks are the values of the gateway's own headers. An absent one is nil.
+// marks has the values of the gateway's own user headers, such as kafka.v and kafka.key. An absent one is nil.
 type marks struct {
 	version, timestamp, value, envelope []byte
 	key, label, producer                []byte
@@ -164,7 +167,8 @@ type marks struct {
 }
 
 // parse reads a block of user headers, and reports whether it is well-formed. It appends the
-// record's headers to headers, unless that is nil. Of repeated marks the last one counts.
+// record's headers to headers, unless that is nil. If one of the gateway's own
+// headers is repeated, the last one counts.
 func (f *marks) parse(block []byte, headers *record.Headers) bool {
 	*f = marks{}
 	if bytes.HasPrefix(block, plainBlock) {
@@ -212,6 +216,7 @@ func (f *marks) note(key []byte, kind byte, value []byte) {
 	}
 }
 
+// gatewayRecord completes the record of a message that a gateway wrote, whose user headers have been parsed.
 func (d *decoder) gatewayRecord(m *Message) (err error) {
 	found, r := &d.marks, &d.record
 	if found.timestamp == nil {
@@ -240,8 +245,8 @@ func (d *decoder) gatewayRecord(m *Message) (err error) {
 	return nil
 }
 
-// enveloped reads a record from its envelope; user headers beside the gateway's
-// own mean nothing then.
+// enveloped reads a record's key, value and headers from the envelope in the payload. It ignores any
+// key and headers in the message's user headers.
 func (d *decoder) enveloped(m *Message, version []byte) error {
 	if string(version) != envelopeVersion {
 		return fmt.Errorf("%w: envelope version %x", ErrUnreadable, version[:min(len(version), 8)])
@@ -250,8 +255,8 @@ func (d *decoder) enveloped(m *Message, version []byte) error {
 	return openEnvelope(m.Payload, &d.record)
 }
 
-// originTime returns the time that the client gave a message, or the server's
-// where it gave none.
+// originTime returns the time that the sender gave a message, in ms since the epoch. If the sender gave none,
+// it returns the time at which the server stored the message.
 func originTime(m *Message) int64 {
 	if m.Header.OriginTimestamp == 0 {
 		return serverTime(m)
@@ -261,9 +266,8 @@ func originTime(m *Message) int64 {
 
 func serverTime(m *Message) int64 { return int64(m.Header.Timestamp / 1000) }
 
-// time returns the timestamp of a message that has the timestamp header. Of its
-// forms, the one of kind int64 is that of Iggy's own gateway, in which −1 stands
-// for a record without a timestamp.
+// time returns the timestamp of a message that has the header kafka.ts. This gateway writes that header as
+// text. Apache Iggy's own Kafka gateway writes an int64, in which −1 stands for a record without a timestamp.
 func (f *marks) time(m *Message) (ms int64, err error) {
 	if string(f.timestamp) == timestampEpoch {
 		return 0, nil

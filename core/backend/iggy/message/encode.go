@@ -28,33 +28,34 @@ func (e *encoder) encodeRecord(r *Record, id ID) (Message, error) {
 	return m, err
 }
 
-// encoder makes messages. The memory of one encoder's messages is shared.
+// encoder converts records into messages. It takes the memory for their user headers and copied payloads
+// from one arena.
 type encoder struct {
 	memory arena
-	// copies: values are copied, because they do not stay where they are.
+	// copies is true if values have to be copied, because they lie in a decompressor's buffer, which is reused.
 	copies bool
 	// common are the user headers that every message of the batch begins with.
 	common []byte
-	// reserved is the number of bytes of user headers that are added later. A block other than
-	// common has the capacity for them.
+	// reserved is the size of the writer's header, if the caller adds that later, and otherwise 0. Each
+	// block of user headers but common is allocated with the capacity for it.
 	reserved int
-	// envelopes counts the records that got one.
+	// envelopes is the number of records that needed an envelope.
 	envelopes int
 
-	digits [20]byte // of a timestamp
-	names  [][]byte // of a record with many headers
+	digits [20]byte // memory for the text of a timestamp
+	names  [][]byte // memory for the header names that repeats sorts
 }
 
 // begin prepares for the records of a batch.
 func (e *encoder) begin(codec record.Codec, t transaction) {
 	e.copies, e.common = codec != record.None, plainBlock
 	if e.copies || t.label != "" {
-		const most = 128 // bytes of these headers
+		const most = 128 // an upper bound on the size of the common headers
 		e.common = slices.Clip(t.appendHeaders(appendCodec(append(e.memory.take(most), plainBlock...), codec)))
 	}
 }
 
-// encode fills a message that has only its id. It ignores the record's deltas.
+// encode stores a record in m, of which only the ID is set. It ignores the record's offset and timestamp deltas.
 func (e *encoder) encode(m *Message, timestamp int64, r *record.Record) (err error) {
 	var ts []byte
 	m.Header.OriginTimestamp, ts = e.stamp(timestamp)
@@ -85,9 +86,9 @@ func (e *encoder) encode(m *Message, timestamp int64, r *record.Record) (err err
 	return err
 }
 
-// stamp returns the origin timestamp in µs, and what the timestamp header must
-// say where that cannot: a record at the epoch is not one without a timestamp,
-// and what is before it, or above what µs hold, does not fit.
+// stamp converts a record's timestamp into Iggy's origin timestamp, which is unsigned, counts µs, and is 0 for
+// none. That cannot express the epoch itself, an earlier time, or one so late that its µs overflow. For those,
+// stamp returns the value of the header kafka.ts, and otherwise a nil header.
 func (e *encoder) stamp(ms int64) (origin uint64, header []byte) {
 	switch {
 	case ms > 0 && ms <= math.MaxUint64/1000:
@@ -100,6 +101,7 @@ func (e *encoder) stamp(ms int64) (origin uint64, header []byte) {
 	return 0, strconv.AppendInt(e.digits[:0], ms, 10)
 }
 
+// valueMarker returns the value of the header kafka.value for a null or empty value, and otherwise "".
 func valueMarker(value []byte) string {
 	switch {
 	case value == nil:
@@ -110,8 +112,8 @@ func valueMarker(value []byte) string {
 	return ""
 }
 
-// nativeSize returns what key and headers take as user headers; fits is false
-// when one of them cannot be one.
+// nativeSize returns the size of the user headers that would store a record's key and headers. fits is false
+// if Iggy's rules for user headers forbid that, so that the record needs an envelope.
 func (e *encoder) nativeSize(r *record.Record) (size int, fits bool) {
 	if r.Key != nil {
 		if len(r.Key) == 0 || len(r.Key) > maxField {
@@ -132,7 +134,7 @@ func (e *encoder) nativeSize(r *record.Record) (size int, fits bool) {
 	return size, !e.repeats(&r.Headers)
 }
 
-// repeats reports whether a name is there twice. Readers that keep user headers
+// repeats reports whether two headers have the same name. Readers that keep user headers
 // in a map would lose one of them.
 func (e *encoder) repeats(headers *record.Headers) bool {
 	if headers.Len() < 2 {
@@ -148,7 +150,8 @@ func (e *encoder) repeats(headers *record.Headers) bool {
 	return repeated
 }
 
-// native stores key and headers as user headers, which take size bytes.
+// native stores a record without an envelope: its value as the payload, and its key and headers as user
+// headers. size is the size of all user headers.
 func (e *encoder) native(m *Message, r *record.Record, ts []byte, marker string, size int) error {
 	switch {
 	case len(r.Value) > MaxPayload:
@@ -181,8 +184,8 @@ func (e *encoder) native(m *Message, r *record.Record, ts []byte, marker string,
 	return nil
 }
 
-// keyKind returns the kind of a header's key. Clients of other languages turn
-// string keys into strings, which not all bytes are.
+// keyKind returns the kind for the key of a user header. Iggy's clients in other languages decode a key of
+// the kind string as text, so a name that is not UTF-8 gets the kind raw.
 func keyKind(name []byte) byte {
 	if utf8.Valid(name) {
 		return kindString

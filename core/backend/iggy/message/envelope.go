@@ -7,14 +7,15 @@ import (
 	"github.com/iggykafka/gateway/core/record"
 )
 
-// The envelope is the payload of a record that user headers cannot hold, little-
-// endian: u8 flags · u32 length, key · u32 length, value · u32 count · and for
-// each header u32 length, name, u8 present, u32 length, value.
+// If a record's key or headers do not fit into Iggy's user headers, the whole record is encoded in the payload.
+// That encoding is called an envelope. The package comment has its layout.
 const (
+	// envelopeKey and envelopeValue are the flags that say that the key and the value are not null.
 	envelopeKey   = 1 << 0
 	envelopeValue = 1 << 1
+	// envelopeFixed is the size of the flags, the lengths of the key and the value, and the number of headers.
 	envelopeFixed = 1 + 4 + 4 + 4
-	// envelopeHeader is what a header takes beside its name and value.
+	// envelopeHeader is the size of a header's two lengths and its flag.
 	envelopeHeader = 4 + 1 + 4
 )
 
@@ -55,7 +56,7 @@ func appendBytes(out, b []byte) []byte {
 	return append(binary.LittleEndian.AppendUint32(out, uint32(len(b))), b...)
 }
 
-// envelope reads an envelope from its front.
+// envelope parses an envelope. If the input is too short, it sets broken and returns zero values.
 type envelope struct {
 	rest   []byte
 	broken bool
@@ -85,8 +86,8 @@ func (e *envelope) uint32() uint32 {
 	return 0
 }
 
-// field reads a length and as many bytes; what is not present has none and is
-// nil.
+// field reads a length and that many bytes. A field that is not present must have the length 0, and is
+// returned as nil.
 func (e *envelope) field(present bool) []byte {
 	b := e.take(uint64(e.uint32()))
 	if present {
@@ -98,7 +99,8 @@ func (e *envelope) field(present bool) []byte {
 	return nil
 }
 
-// openEnvelope reads key, value and headers; the headers into memory that r has.
+// openEnvelope decodes an envelope into r. The key and the value point into the payload, and the headers are
+// appended to those of r.
 func openEnvelope(payload []byte, r *record.Record) error {
 	e := envelope{rest: payload}
 	flags := e.byte()

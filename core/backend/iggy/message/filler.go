@@ -8,8 +8,11 @@ import (
 )
 
 // NewFiller returns a batch of at least size bytes that has no record and takes no offset: its last
-// offset delta is -1. In the batch format it fills a segment, so that Iggy seals it. Its message shows
-// the log's mark like any other.
+// offset delta is -1.
+//
+// Iggy never deletes its active segment. To erase records there, the gateway sends such batches until Iggy
+// seals the segment. Like any message of the batch format, theirs has a [Mark], so it also shows at which
+// offset the log continues.
 func NewFiller(size int) record.Batch {
 	var b record.Builder
 	b.Begin(nil, record.Start{BaseTimestamp: -1})
@@ -17,11 +20,11 @@ func NewFiller(size int) record.Batch {
 	binary.BigEndian.PutUint32(bytes[atBatchLength:], uint32(len(bytes)-atBatchLength-4)) // #nosec G115 -- callers ask for little
 	binary.BigEndian.PutUint32(bytes[atLastOffsetDelta:], math.MaxUint32)
 	filler, _, _ := record.Parse(bytes)
-	filler.ClearProducer() // for the CRC
+	filler.ClearProducer() // this also recomputes the CRC
 	return filler
 }
 
-// The places of two fields in the header of a batch.
+// These are the positions of two fields in the header of a batch.
 const (
 	atBatchLength     = 8
 	atLastOffsetDelta = 23

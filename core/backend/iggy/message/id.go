@@ -5,19 +5,19 @@ import (
 	"math/rand/v2"
 )
 
-// An id says which record of an idempotent producer a message is: producer id (8
-// bytes), epoch (2), sequence (4), all big-endian, and a tag (2). The tag tells
-// such ids from random ones, and the first record of a batch from the others: a
-// batch that is sent again is known by the sequences of both its ends (KIP-98),
-// which the tail of a log shows because of it.
+// The record format stores no batch headers, but after a restart the gateway must recognize a batch that an
+// idempotent producer sends again. So a message's ID holds the producer ID (8 bytes), the epoch (2), the record's
+// sequence (4) and a tag (2), all big-endian.
+//
+// The tag tells such an ID from a random one. It also marks the first record of each batch, because Kafka
+// recognizes a retried batch by its first and its last sequence (KIP-98).
 const (
 	tagFirst uint16 = 0x4b46
 	tagRest  uint16 = 0x4b66
 )
 
-// NewID returns the id of a record of an idempotent producer; first says that it
-// is the first of its batch. It is never all zeros, which the server would take
-// for none.
+// NewID returns the message ID for a record of an idempotent producer. first is true for the first record
+// of a batch. The ID is never all zeros, which the server would take for no ID.
 func NewID(producerID int64, epoch int16, sequence int32, first bool) ID {
 	var id ID
 	putID(&id, producerID, epoch, sequence, first)
@@ -55,9 +55,8 @@ func tagOf(id ID) (first, ok bool) {
 	return tag == tagFirst, tag == tagFirst || tag == tagRest
 }
 
-// ParseID takes an id of NewID apart; ok is false for every other id that a
-// gateway writes. An id of a native client may look like one by chance: see
-// FromGateway.
+// ParseID returns the arguments with which [NewID] made an ID. ok is false for every other ID that a gateway
+// writes. A native client's ID can look like one of NewID by chance, so also check [FromGateway].
 func ParseID(id ID) (producerID int64, epoch int16, sequence int32, first, ok bool) {
 	first, ok = tagOf(id)
 	producerID = int64(binary.BigEndian.Uint64(id[0:]))

@@ -6,8 +6,9 @@ import (
 	iggcon "github.com/apache/iggy/foreign/go/contracts"
 )
 
-// The user headers of a message that a gateway wrote. Their keys are strings and
-// their values raw bytes, but for what other gateways are known to write.
+// This file encodes and parses Iggy's user headers. All user headers of one message, encoded, are called a block.
+
+// These are the keys of the user headers that a gateway writes. The package comment gives their meanings.
 const (
 	headerVersion   = "kafka.v"
 	headerTimestamp = "kafka.ts"
@@ -17,7 +18,7 @@ const (
 	headerPrefix    = "kafka.h."
 )
 
-// The values of these headers.
+// These are the fixed values of those headers.
 const (
 	layoutVersion   = "\x01" // of headerVersion
 	envelopeVersion = "\x01" // of headerEnvelope
@@ -26,18 +27,18 @@ const (
 	timestampEpoch  = "epoch"
 )
 
-// placeholder is the payload of a record without a value, as payloads are never
-// empty. It is shared and read only.
+// placeholder is the payload of a record whose value is null or empty, because Iggy refuses an empty
+// payload. It is shared, and must not be modified.
 var placeholder = []byte{0}
 
-// The wire form of a user header is twice kind (u8), length (u32, little-endian)
-// and bytes: first the key, then the value.
+// A user header is encoded as two fields, its key and its value. Each field is a kind (u8), a length (u32,
+// little-endian) and the bytes.
 const (
 	fieldOverhead = 1 + 4
 	entryOverhead = 2 * fieldOverhead
 )
 
-// kinds of keys and values.
+// These are the kinds of fields that the gateway distinguishes.
 const (
 	kindRaw    = byte(iggcon.Raw)
 	kindString = byte(iggcon.String)
@@ -50,9 +51,8 @@ type entry struct {
 	key, value []byte
 }
 
-// cutEntry reads the first user header of a block. Kinds and lengths that no
-// server of today would make are read all the same: they are handed over as raw
-// bytes.
+// cutEntry returns the first user header of a block, and the rest of the block. It also accepts unknown
+// kinds, and lengths beyond Iggy's limits, and returns such a field's bytes as they are.
 func cutEntry(block []byte) (e entry, rest []byte, ok bool) {
 	if e.keyKind, e.key, rest, ok = cutField(block); !ok {
 		return entry{}, nil, false
@@ -90,13 +90,13 @@ func appendMark(block []byte, key, value string) []byte {
 	return appendEntry(block, kindString, key, nil, []byte(value))
 }
 
-// plainBlock is the block of a record with neither key nor headers. It is shared
-// and read only.
+// plainBlock is the block of a record with neither key nor headers, which has only the version header. It is
+// shared, and must not be modified.
 var plainBlock = appendMark(nil, headerVersion, layoutVersion)
 
-// version returns the value of the version header; nil when there is none, as in
-// what native clients write. The last of several counts, as for a reader that
-// keeps headers in a map. ok is false when the block cannot be read.
+// version returns the value of the version header, or nil if there is none, as in a native client's message.
+// If there are several, the last one counts, as it would for a reader that keeps headers in a map. ok is false
+// if the block is malformed.
 func version(block []byte) (value []byte, ok bool) {
 	for len(block) > 0 {
 		var e entry
@@ -110,8 +110,8 @@ func version(block []byte) (value []byte, ok bool) {
 	return value, true
 }
 
-// FromGateway reports whether a gateway wrote the message, of whatever version:
-// only then do its id and its headers mean what this package says.
+// FromGateway reports whether a gateway wrote the message, with any version of the layout. Only then do its
+// ID and its user headers have the meanings that this package describes.
 func FromGateway(m *Message) bool {
 	v, ok := version(m.UserHeaders)
 	return ok && v != nil

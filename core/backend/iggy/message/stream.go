@@ -17,11 +17,11 @@ type Sink interface {
 	Append(m *Message)
 }
 
-// Stream passes the messages of FromBatch to a sink, one at a time and without collecting
+// Stream converts a batch as [FromBatch] does, but passes each message to a sink instead of collecting
 // them. A payload aliases the batch or its decompressor, so the sink makes the only copy. With
 // Limits.WriterEpoch, each message ends with the header of a zero Writer.
 //
-// It returns the number of envelopes. Errors are those of FromBatch. After one, the sink may
+// It returns how many records needed an envelope. Errors are those of FromBatch. After one, the sink may
 // have received some of the messages.
 func Stream(ctx context.Context, sink Sink, b record.Batch, limits Limits) (envelopes int, err error) {
 	s, ok := streams.Get().(*stream)
@@ -40,7 +40,7 @@ func Stream(ctx context.Context, sink Sink, b record.Batch, limits Limits) (enve
 	}
 	s.beginRecords()
 	s.keepCommon()
-	s.copies = false
+	s.copies = false // the sink copies each value before the decompressor overwrites it
 	err = b.Read(ctx, limits.MaxRecordBytes, s.add)
 	return s.envelopes, err
 }
@@ -74,6 +74,8 @@ func (s *stream) add(r *record.Record) error {
 	return nil
 }
 
+// emit appends the header of a zero Writer to the message, if space is reserved for it, and passes the
+// message to the sink.
 func (s *stream) emit() {
 	m := &s.message
 	if len(m.UserHeaders) == len(s.common) {
@@ -97,10 +99,10 @@ type batchEncoder struct {
 	encoder
 	batch  record.Batch
 	limits Limits
-	bytes  int64 // of the messages, as they are sent
-	index  int64 // of the next record
-	random ID    // of the first record, if the batch has no producer
-	// appendTime is batch.LogAppendTime, which copies the batch each time it is called.
+	bytes  int64 // the size of the messages so far, as they are sent
+	index  int64 // the index of the next record in the batch
+	random ID    // the ID of the first record, if the batch has no producer
+	// appendTime caches batch.LogAppendTime(), because each call of that copies the batch's header.
 	appendTime bool
 }
 
@@ -142,7 +144,7 @@ func (c *batchEncoder) timestamp(r *record.Record) int64 {
 	return c.batch.BaseTimestamp + r.TimestampDelta
 }
 
-// setID sets the id of the next record. Sequences go from 2^31−1 to 0.
+// setID sets the id of the next record. After 2^31−1, a sequence wraps around to 0.
 func (c *batchEncoder) setID(id *ID) {
 	if c.batch.ProducerID < 0 {
 		// Counting up from one random id is much cheaper than a new one, and as unique.

@@ -17,7 +17,8 @@ const (
 	producerSize = 8 + 2
 )
 
-// label says what a message is to a transaction. It is empty for all other messages.
+// label is the value of kafka.txn, which says whether a message is a transaction's record or its marker.
+// It is empty for a message outside transactions.
 type label string
 
 const (
@@ -32,7 +33,7 @@ const markerSize = 4
 // transactionalAttribute is the bit in a batch's attributes.
 const transactionalAttribute = 0x10
 
-// transaction is the transactional identity of a message. The zero value is none.
+// transaction says to which producer's transaction a message belongs. The zero value means none.
 type transaction struct {
 	label         label
 	producerID    int64
@@ -52,7 +53,7 @@ func (t transaction) appendHeaders(block []byte) []byte {
 	return appendEntry(appendMark(block, headerTransaction, string(t.label)), kindString, headerProducer, nil, producer[:])
 }
 
-// transaction returns the identity in the gateway's headers of m.
+// transaction returns the transaction that the parsed headers of m name, or an error if they are invalid.
 func (f *marks) transaction(m *Message) (t transaction, _ error) {
 	switch string(f.label) {
 	case "":
@@ -130,7 +131,7 @@ func (a *appending) addMarker(m *Message, timestamp int64) bool {
 }
 
 // continues reports whether the record that was just decoded may join the open batch. A gap
-// ends a transactional batch, because it may stand for a marker.
+// ends a transactional batch, because the missing offset may have been a marker.
 func (a *appending) continues(offset int64) bool {
 	if a.transaction.label == "" {
 		return a.decoder.transaction.label == ""

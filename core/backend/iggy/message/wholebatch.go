@@ -24,22 +24,24 @@ type Position int64
 // PositionOf returns the position of a polled message.
 func PositionOf(m *Message) Position { return Position(m.Header.Offset) } // #nosec G115 -- drivers check offsets
 
-// Mark is a place between two messages of a log.
+// Mark is a place between two messages of a log. It relates Iggy's position to Kafka's offset, which differ
+// in the batch format, where one message holds many records.
 type Mark struct {
-	// Position is that of the next message, and Offset that of the next record.
+	// Position is the position of the next message, and Offset is the offset of the next record.
 	Position Position
 	Offset   int64
 	// MaxTime is the largest timestamp of all earlier batches, or 0. The record format has none.
 	MaxTime int64
 }
 
-// After returns the mark that follows a batch whose message is at this one.
+// After returns the mark that follows the batch b, whose message directly follows k.
 func (k Mark) After(b *record.Batch) Mark {
 	return Mark{Position: k.Position + 1, Offset: b.LastOffset() + 1, MaxTime: max(k.MaxTime, b.MaxTimestamp)}
 }
 
-// WrapBatch returns the message of a batch. It aliases the batch, and has a new random id. It
-// counts nowhere until PlaceBatch. With writerEpoch, it ends with the header of a zero Writer.
+// WrapBatch returns the message that stores a whole batch. The payload aliases the batch, and the ID is new
+// and random. Readers would skip the message until [PlaceBatch] has set its expected position. With
+// writerEpoch, the user headers end with the header of a zero [Writer].
 func WrapBatch(batch []byte, writerEpoch bool) (Message, error) {
 	if len(batch) > MaxPayload {
 		return Message{}, fmt.Errorf("%w: a batch of %d bytes", ErrTooLarge, len(batch))
@@ -55,8 +57,9 @@ func WrapBatch(batch []byte, writerEpoch bool) (Message, error) {
 	return m, nil
 }
 
-// PlaceBatch prepares a message from WrapBatch, in place, for the end of a log at a mark. It gives
-// the batch its base offset, and the leader epoch and any log append time of header.
+// PlaceBatch modifies a message from [WrapBatch] so that it can be appended to a log that ends at the mark at.
+// It stores the mark in the message, and gives the batch its base offset. It also copies the leader epoch, and
+// any log append time, from header to the batch.
 func PlaceBatch(m *Message, at Mark, header *record.Batch) {
 	place := placeOf(m.UserHeaders)
 	binary.LittleEndian.PutUint64(place, uint64(at.Position))    // #nosec G115 -- an i64

@@ -19,7 +19,8 @@ var (
 	shortWriterPrefix = appendMark(nil, headerWriter, "12345678")[:writerSize-16]
 )
 
-// Writer identifies the sender of a message.
+// Writer identifies the gateway that has sent a message. A send of a gateway that has been replaced can still
+// reach Iggy. Each takeover raises the epoch, so readers can recognize such a late write; see [WrittenBefore].
 type Writer struct {
 	// Journal identifies the deployment. Epochs of different journals cannot be compared.
 	Journal uint64
@@ -39,7 +40,7 @@ func (w Writer) Stamp(encoded []byte) {
 func WithWriterEpoch(messages []Message, w Writer) []Message {
 	header := binary.LittleEndian.AppendUint64(bytes.Clone(writerPrefix), w.Epoch)
 	header = binary.LittleEndian.AppendUint64(header, w.Journal)
-	// Neighbours often have the same headers, and then share the new ones.
+	// Consecutive messages often have the same user headers, and then share one copy of the new ones.
 	differs := func(i int) bool { return i == 0 || !bytes.Equal(messages[i].UserHeaders, messages[i-1].UserHeaders) }
 	size := 0
 	for i := range messages {
@@ -93,7 +94,8 @@ func trailingWriter(block []byte) []byte {
 	return nil
 }
 
-// endsWithEntry reports whether a header begins size bytes before the end of a block.
+// endsWithEntry parses a block, and reports whether a header begins size bytes before its end. That confirms
+// a result of trailingWriter.
 func endsWithEntry(block []byte, size int) bool {
 	for ok := true; ok && len(block) > size; {
 		_, block, ok = cutEntry(block)

@@ -1,6 +1,11 @@
 // Package batchcache keeps record batches for consumers: recently produced ones as their producers
-// built them, and those that were rebuilt from polled messages. All partitions share one memory
-// budget. Readers at the end of a log can count on half of it, and so can readers that lag together.
+// built them, and those that were rebuilt from polled messages. A fetch that finds its batches here
+// needs no request to Iggy.
+//
+// All partitions share one memory budget, for which two kinds of readers compete. Those at the end of a
+// log need the batches that were just produced. Those that lag need what has been read ahead for them, and
+// can share what another lagging reader has loaded. Each kind can count on half of the budget, and may use
+// more while the other leaves it free.
 package batchcache
 
 import (
@@ -10,22 +15,23 @@ import (
 	"time"
 )
 
-// Class says whom a batch is kept for.
+// Class says for which readers a batch is kept, and so when it is evicted.
 type Class int
 
 const (
-	// Tail is for the readers at the end of a log.
+	// Tail is a batch for the readers at the end of a log.
 	Tail Class = iota
-	// Ahead is for a reader that lags and has yet to get it.
+	// Ahead is a batch that was loaded for a lagging reader, which has not fetched it yet.
 	Ahead
-	// Behind has had a reader, and is for those that follow it. It is evicted before Ahead.
+	// Behind is a batch that a lagging reader has fetched. It is kept for other readers that may follow
+	// that one, and is evicted before Ahead.
 	Behind
 )
 
 const (
 	// entryOverhead is the memory of an entry, apart from its bytes.
 	entryOverhead = 256
-	// ttl is how long a reader can be expected: the first of a batch, or one that follows another.
+	// ttl is how long the cache expects a reader to come for a batch. After that, the batch counts as unwanted.
 	ttl = 10 * time.Second
 )
 
@@ -38,8 +44,10 @@ type Cache struct {
 		bytes   int64
 		entries list.List // of *entry, oldest first
 	}
-	reserved int64     // for loads in flight
-	sharedAt time.Time // when a batch last got another reader while it was Behind
+	reserved int64 // the bytes that are set aside for loads in flight
+	// sharedAt is when a batch that was Behind last got another reader. If that is recent, lagging readers
+	// are following each other, so such batches are worth keeping.
+	sharedAt time.Time
 }
 
 // New returns a cache that uses at most budget bytes.
@@ -59,7 +67,7 @@ func (c *Cache) used() int64 {
 	return c.classes[Tail].bytes + c.classes[Ahead].bytes + c.classes[Behind].bytes
 }
 
-// AheadRoom returns the memory that is left for reading ahead. More would evict batches before
+// AheadRoom returns how many more bytes may be read ahead. Loading more would evict batches before
 // their first readers get them, or leave nothing for the readers that follow.
 func (c *Cache) AheadRoom() int64 {
 	c.mu.Lock()
@@ -69,12 +77,13 @@ func (c *Cache) AheadRoom() int64 {
 	}
 	quarters := int64(3)
 	if time.Since(c.sharedAt) < ttl {
-		quarters = 1 // the rest is how far readers may drift apart
+		quarters = 1 // leave the rest for batches that are Behind, so that the readers may drift apart
 	}
 	return (c.budget-min(c.classes[Tail].bytes, c.budget/2))/4*quarters - c.classes[Ahead].bytes - c.reserved
 }
 
-// Reserve frees n bytes of the budget for a load, until the first call of release.
+// Reserve sets n bytes of the budget aside for a load, and evicts batches to make room. The first call of
+// release gives them back.
 func (c *Cache) Reserve(n int64) (release func()) {
 	add := func(n int64) {
 		c.mu.Lock()
@@ -89,17 +98,17 @@ func (c *Cache) Reserve(n int64) (release func()) {
 // NewPartition returns an empty part of the cache.
 func (c *Cache) NewPartition() *Partition { return &Partition{cache: c} }
 
-// entry is a batch.
+// entry is a cached batch.
 type entry struct {
 	owner       *Partition
 	element     *list.Element
 	class       Class
 	first, next int64 // it has the offsets from first up to, but excluding, next
-	cost        int64
+	cost        int64 // the bytes that it takes of the budget
 	batch       []byte
 	buffer      *Buffer
 	added       time.Time
-	rebuilt     bool
+	rebuilt     bool // it was built from polled messages, and not by a producer
 }
 
 func (c *Cache) oldest(class Class) *entry {
@@ -120,7 +129,8 @@ func (c *Cache) evict(now time.Time) {
 // victim returns the next entry to evict.
 func (c *Cache) victim(now time.Time) *entry {
 	tail, lagging := c.oldest(Tail), cmp.Or(c.oldest(Behind), c.oldest(Ahead))
-	// What a lone reader has left behind is kept only to find out whether another follows.
+	// If no reader has followed another recently, an eighth of the budget is enough for the batches that are
+	// Behind. They then only serve to notice when a reader does follow.
 	lone := now.Sub(c.sharedAt) >= ttl && c.classes[Behind].bytes > c.budget/8
 	switch {
 	case lagging == nil:
@@ -141,7 +151,7 @@ func (c *Cache) markRead(e *entry) {
 	c.demote(e)
 }
 
-// demote makes an entry that is Ahead one that is Behind.
+// demote changes the class of an entry from Ahead to Behind.
 func (c *Cache) demote(e *entry) {
 	if e.class == Ahead {
 		c.unlink(e)

@@ -16,14 +16,15 @@ import (
 type Partition struct {
 	cache   *Cache
 	batches []*entry // ascending, without overlaps
-	view    View     // all batches are right for it
-	// generation counts the changes of the log that make earlier polls outdated.
+	view    View     // the view for which the batches are valid
+	// generation rises whenever earlier polls become outdated, so that AddRebuilt can refuse their batches.
 	generation int
 	readAt     atomic.Int64 // the last call of ExpectReader, in Unix milliseconds; it needs no lock
 }
 
-// View is what a reader's batches depend on, apart from the log. A call with another view than
-// the previous one evicts what differs between them.
+// View is what a reader's batches depend on, besides the log: which offsets compaction hides, and which
+// timestamps the records get. If a call has another view than the previous one, the batches that the
+// change can affect are evicted.
 type View struct {
 	Compacted     *cleaner.State
 	LogAppendTime bool
@@ -36,7 +37,7 @@ type Batch struct {
 	Class  Class
 }
 
-// lock locks the cache for a reader.
+// lock locks the cache, and evicts the batches that are not valid for a reader's view.
 func (p *Partition) lock(v View) {
 	p.cache.mu.Lock()
 	if old := p.view; v != old {
@@ -53,11 +54,12 @@ func (p *Partition) Len() int {
 	return len(p.batches)
 }
 
-// ExpectReader notes a reader that will get the next produced batches before they are evicted.
+// ExpectReader notes that a reader is near the end of the log, and so would fetch the next produced batches
+// before they are evicted.
 func (p *Partition) ExpectReader() { p.readAt.Store(time.Now().UnixMilli()) }
 
-// Wants reports whether a produced batch of n bytes is worth a copy. Without such a reader, it
-// gets only memory that is free or has been unused for long.
+// Wants reports whether a produced batch of n bytes is worth copying into the cache. Unless the batch is small
+// or ExpectReader was called recently, that is so only if the cache has free memory, or batches older than ttl.
 func (p *Partition) Wants(n int) bool {
 	c := p.cache
 	c.mu.Lock()
@@ -110,7 +112,9 @@ func (p *Partition) AddRebuilt(v View, generation int, batches []Batch) {
 // insert adds ascending batches, except those that overlap another or exceed the whole budget.
 func (p *Partition) insert(batches []Batch, rebuilt bool) {
 	now, at := time.Now(), 0
-	var run []*entry // to be inserted at that index, in one step because that moves all later ones
+	// run collects the entries that belong at the index at. They are inserted together, because each insertion
+	// moves all later entries.
+	var run []*entry
 	for _, b := range batches {
 		e := &entry{
 			owner: p, class: b.Class, first: b.BaseOffset, next: b.LastOffset() + 1, added: now, rebuilt: rebuilt,
@@ -146,8 +150,8 @@ func (p *Partition) Find(v View, offset int64) (first, next int64) {
 	return math.MaxInt64, math.MaxInt64
 }
 
-// FindRun returns the first offset of the next run of adjacent batches that has at least the given
-// number of offsets, or that reaches end. It is math.MaxInt64 if there is none.
+// FindRun looks from offset on for adjacent cached batches that together have at least the given number of
+// offsets, or that reach end. It returns the first offset of those batches, or math.MaxInt64 if there are none.
 func (p *Partition) FindRun(v View, offset, end, offsets int64) (first int64) {
 	p.lock(v)
 	defer p.cache.mu.Unlock()
@@ -227,7 +231,8 @@ func (p *Partition) drop(evicted func(*entry) bool) {
 func (p *Partition) remove(e *entry) {
 	p.cache.unlink(e)
 	e.buffer.Release()
-	// Move the shorter side. It is usually the first, or follows what a lagging reader has loaded.
+	// Close the hole by moving the entries on its shorter side. The evicted entry is usually the first, or
+	// follows the few that a lagging reader has loaded.
 	if i := p.seek(e.first); i < len(p.batches)/2 {
 		copy(p.batches[1:], p.batches[:i])
 		p.batches[0], p.batches = nil, p.batches[1:]

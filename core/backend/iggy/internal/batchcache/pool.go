@@ -9,19 +9,20 @@ import (
 const (
 	// minPooled is the size below which pooling is not worth its cost.
 	minPooled = 4 << 10
-	// classesPerOctave limits the unused part of a buffer to a quarter.
+	// classesPerOctave is the number of buffer sizes from one power of two to the next, such as 5, 6, 7 and
+	// 8 KiB. It limits the unused part of a buffer to a quarter.
 	classesPerOctave = 4
 )
 
-// Pool provides memory for batches, which live until the cache evicts them. Fresh memory costs
+// Pool reuses the memory of evicted batches for new ones, because allocating fresh memory costs
 // three times as much as copying a batch. The zero value is ready to use.
 type Pool struct {
 	classes [40 * classesPerOctave]sync.Pool // of *Buffer
 }
 
-// Buffer is reference-counted memory of a Pool. A buffer that may still be read, as after
-// an unanswered request, is never released and is left to the garbage collector. A nil
-// Buffer stands for memory that is not pooled.
+// Buffer is reference-counted memory of a Pool. If a holder cannot tell whether the memory is still being
+// read, as after an unanswered request, it must not release its reference. The garbage collector then
+// frees the buffer. A nil Buffer stands for memory that is not pooled.
 type Buffer struct {
 	pool  *Pool
 	class int
@@ -71,7 +72,7 @@ func (b *Buffer) Release() {
 	}
 }
 
-// Cost returns the memory that a copy of n bytes occupies.
+// Cost returns how much memory a batch of n bytes occupies in this buffer.
 func (b *Buffer) Cost(n int) int64 {
 	if b == nil {
 		return int64(n)

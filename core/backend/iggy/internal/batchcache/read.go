@@ -6,7 +6,8 @@ import (
 	"github.com/iggykafka/gateway/core/record"
 )
 
-// minLent is the mean size of batches from which sending each in its place costs less than a copy.
+// minLent is the smallest mean size of batches that are lent. For smaller batches, copying them into one
+// slice costs less than sending each from its own memory.
 const minLent = 8 << 10
 
 // run returns consecutive batches, starting with the one that contains offset, and their size. They
@@ -23,7 +24,8 @@ func (p *Partition) run(offset, end int64, maxBytes int, atLeastOne bool) (run [
 	return run, size
 }
 
-// hold appends batches to held, and keeps their memory for a reader until it releases them.
+// hold marks the entries of run as read, and appends them to held. It takes a reference to each buffer, so
+// that the reader can use them after it has unlocked the cache. The reader must release those.
 func (c *Cache) hold(held, run []*entry) []*entry {
 	for _, e := range run {
 		e.buffer.retain()
@@ -32,7 +34,8 @@ func (c *Cache) hold(held, run []*entry) []*entry {
 	return append(held, run...)
 }
 
-// AppendBatches appends the batches of run to dst. next is the offset after the last of them, or
+// AppendBatches appends cached batches to dst, beginning with the one that contains offset. It stops at a
+// batch that is not cached, at end, or before maxBytes, which only atLeastOne can exceed. next is the offset after the last of them, or
 // offset if there is none.
 func (p *Partition) AppendBatches(v View, dst []byte, offset, end int64, maxBytes int, atLeastOne bool) (out []byte, next int64) {
 	p.lock(v)
@@ -48,7 +51,8 @@ func (p *Partition) AppendBatches(v View, dst []byte, offset, end int64, maxByte
 	return dst, offset
 }
 
-// Loan is batches in the cache's memory, which stays valid until Release. Nothing may change them.
+// Loan gives a reader batches in the cache's own memory. They stay valid until Release, even if they are
+// evicted meanwhile, and must not be modified.
 type Loan struct {
 	Batches [][]byte
 	Records int64
@@ -56,8 +60,9 @@ type Loan struct {
 	held    []*entry
 }
 
-// Lend is AppendBatches without the copy. It returns false, and the caller has to copy, unless the
-// batches are large, are all usable as they are, and reach end or fill over half of maxBytes.
+// Lend returns the batches that AppendBatches would append, without copying them. It does so only if they
+// are large, usable accepts each of them unchanged, and they end at end or fill over half of maxBytes.
+// Otherwise it returns false, and the caller has to copy them.
 func (p *Partition) Lend(v View, offset, end int64, maxBytes int, usable func(record.Batch) bool) (l Loan, ok bool) {
 	p.lock(v)
 	defer p.cache.mu.Unlock()

@@ -41,7 +41,8 @@ func (t *Topics) Of(topic uuid.UUID) int32 {
 	return t.byTopic[topic]
 }
 
-// Set adds a topic unless it is known, or removes one. Call it before clients see that.
+// Set adds a new topic in the highest epoch, or removes a topic if exists is false. It leaves the epoch of a
+// known topic alone. Call it before clients can see the change.
 func (t *Topics) Set(topic uuid.UUID, exists bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -52,7 +53,7 @@ func (t *Topics) Set(topic uuid.UUID, exists bool) {
 	}
 }
 
-// set needs mu.
+// set stores a topic's epoch. The caller holds t.mu.
 func (t *Topics) set(topic uuid.UUID, epoch int32) {
 	if t.byTopic == nil {
 		t.byTopic = map[uuid.UUID]int32{}
@@ -60,7 +61,7 @@ func (t *Topics) set(topic uuid.UUID, epoch int32) {
 	t.byTopic[topic] = epoch
 }
 
-// Begin moves topics above every stored epoch. A gateway calls it when it takes over an
+// Begin gives the topics an epoch above every stored one. A gateway calls it when it takes over an
 // internal stream that was in use before.
 func (t *Topics) Begin(ctx context.Context, meta *metastore.Store, now time.Time, topics []uuid.UUID) error {
 	stored, err := Stored(meta)

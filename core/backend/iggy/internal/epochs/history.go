@@ -32,8 +32,8 @@ func (h History) Latest() Start {
 	return h[len(h)-1]
 }
 
-// Begin returns the history of a log that ends at an offset, in a later epoch.
-// Entries at or after the offset are dropped: they have no records, or have lost them.
+// Begin returns the history in which a later epoch begins at the log end offset end.
+// Entries at or after that offset are dropped: they have no records, or have lost them.
 func (h History) Begin(epoch int32, end int64) History {
 	return append(slices.Clip(h.before(end)), Start{epoch, end})
 }
@@ -49,7 +49,8 @@ func (h History) before(offset int64) History {
 // At returns the epoch of the record at an offset.
 func (h History) At(offset int64) int32 { return h.before(offset + 1).Latest().Epoch }
 
-// Limit returns where the epoch of the record at an offset ends; math.MaxInt64 for the latest.
+// Limit returns the offset at which the epoch of the record at offset ends, or math.MaxInt64 if that is
+// the latest epoch.
 func (h History) Limit(offset int64) int64 {
 	if i := len(h.before(offset + 1)); i < len(h) {
 		return h[i].Offset
@@ -57,7 +58,8 @@ func (h History) Limit(offset int64) int64 {
 	return math.MaxInt64
 }
 
-// End is backend.LeaderEpochs.EpochEnd for an epoch below the current one.
+// End returns the offset at which an epoch below the current one ends, as OffsetForLeaderEpoch reports it;
+// see backend.LeaderEpochs.
 func (h History) End(epoch int32, bounds backend.Bounds) backend.EpochEnd {
 	found := backend.EpochEnd{Offset: bounds.End}
 	for _, e := range h {

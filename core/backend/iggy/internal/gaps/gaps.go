@@ -1,10 +1,15 @@
 // Package gaps tracks the offsets of a partition that readers skip. Consumers pass them
 // like offsets that compaction has removed. The package does no I/O.
 //
-// There are two kinds. Missing offsets have no message that the server can return. They
-// are kept in memory only, because a reader can find them again. Discarded offsets hold
-// an unacknowledged part of a batch that was then sent again as a whole. They look like
-// any other message, and native clients see them, so the caller has to store them.
+// The offsets in this package are Iggy's, which [message.Position] stands for. There are two kinds of gaps:
+//
+//   - Missing offsets have no message that the server can return. They are kept in memory only, because a
+//     reader can find them again.
+//   - Discarded offsets hold an unacknowledged part of a batch that was then sent again as a whole. They
+//     look like any other message, and native clients see them, so the caller has to store them.
+//
+// A Set also keeps salvaged messages. Those are messages that the server does not return for a poll at their
+// own offset, and that a reader has obtained in another way.
 package gaps
 
 import (
@@ -27,10 +32,11 @@ const (
 	maxSalvagedBytes = 1 << 20
 )
 
-// omissionLimit says how long responses must omit an offset before it counts as missing.
-// The server has not said that it cannot read the offset, so it may still appear. Apart
-// is longer than a consumer is busy with other partitions. Otherwise a slow consumer
-// would never reach the third try.
+// omissionLimit says how long responses must omit an offset before it counts as missing. The server has
+// reported no error for such an offset, so its message may still appear.
+//
+// Between two tries, a consumer can be busy with other partitions. Apart has to be longer than that, or
+// the count would begin again each time, and a slow consumer would never reach the third try.
 var omissionLimit = Limit{Tries: 3, During: 2 * time.Second, Apart: time.Minute}
 
 // Range is the positions from First up to, but excluding, Next.
@@ -45,7 +51,7 @@ type Set struct {
 	// The ranges of each list ascend and do not touch.
 	missing, discarded []Range
 	salvaged           map[message.Position]message.Message
-	// omitted is the offset that responses omitted last.
+	// omitted is the offset that a response has most recently omitted, and omissions counts how often.
 	omitted   message.Position
 	omissions Misses
 }
@@ -96,7 +102,8 @@ func (s *Set) AddMissing(r Range) (added bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.missing, added = insert(s.missing, r); len(s.missing) > maxMissing {
-		// Never the new range: its reader would not get past it.
+		// Forget the first range, or the last if the first is the new one. The reader that has added the
+		// new range needs it to get past those offsets.
 		oldest := 0
 		if s.missing[0].Next > r.First {
 			oldest = maxMissing
@@ -147,8 +154,9 @@ func (s *Set) Omitted(offset message.Position, now time.Time) bool {
 	return true
 }
 
-// Discard adds discarded ranges, and forgets those that end before logStart. It forgets no
-// others: compaction does not read them, so a key that was deleted since would come back.
+// Discard adds discarded ranges, and forgets those that end before logStart. It must not forget any others.
+// Compaction skips discarded records, and so never hides them. If one became visible again, it could bring back
+// a key that has been deleted since.
 func (s *Set) Discard(logStart message.Position, ranges ...Range) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
