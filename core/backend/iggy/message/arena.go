@@ -37,7 +37,10 @@ func (a *arena) rewind() { a.at, a.used = 0, 0 }
 // pieces, or much less than the latest one, the next use gets a single piece of a fitting size. So a series of
 // similar batches allocates nothing, and small batches do not keep a large piece alive.
 func (a *arena) reset() {
-	if size := max(a.used+a.used/4, firstPiece); a.used > len(a.piece) || len(a.piece) > 2*size {
+	size := max(a.used+a.used/4, firstPiece)
+	tooSmall := a.used > len(a.piece)
+	tooLarge := len(a.piece) > 2*size
+	if tooSmall || tooLarge {
 		a.piece, a.want = nil, min(size, keptPiece)
 	}
 	a.at, a.used = 0, 0

@@ -166,7 +166,7 @@ func (a *appending) add(m *Message, timestamp int64) bool {
 		base = offset
 	}
 	r.OffsetDelta, r.TimestampDelta = int32(offset-base), 0
-	if need := record.HeaderSize + record.RecordSize(r); !a.needsOne() && (need > a.room() || a.crumbs(codec)) {
+	if need := record.HeaderSize + record.RecordSize(r); !a.needsOne() && (need > a.room() || a.tooLittleToCompress(codec)) {
 		return false
 	}
 	_, _, sequence, _, _ := ParseID(m.Header.Id)
@@ -175,7 +175,11 @@ func (a *appending) add(m *Message, timestamp int64) bool {
 		Transactional: t.label != "", ProducerID: t.producerID, ProducerEpoch: t.producerEpoch, BaseSequence: sequence,
 	})
 	a.builder.Add(r)
-	a.open, a.base, a.baseTime, a.codec, a.transaction = true, base, timestamp, codec, t
+	a.open = true
+	a.base = base
+	a.baseTime = timestamp
+	a.codec = codec
+	a.transaction = t
 	return true
 }
 
@@ -225,14 +229,16 @@ func (a *appending) finish() {
 	if a.transaction.label != "" {
 		a.begin = a.last + 1
 	}
-	a.out, a.open = a.builder.Finish(int32(min(a.begin-1-a.base, math.MaxInt32))), false
+	lastOffsetDelta := min(a.begin-1-a.base, math.MaxInt32)
+	a.out = a.builder.Finish(int32(lastOffsetDelta))
+	a.open = false
 }
 
 // room returns the number of bytes that may still follow the finished batches.
 func (a *appending) room() int { return a.want.MaxBytes - (len(a.out) - a.start) }
 
-// crumbs reports whether so few bytes remain that another compressed batch is not worth building.
-func (a *appending) crumbs(codec record.Codec) bool {
+// tooLittleToCompress reports whether so few bytes remain that another compressed batch is not worth building.
+func (a *appending) tooLittleToCompress(codec record.Codec) bool {
 	return codec != record.None && a.done.Records > 0 && a.room() < min(a.batchBytes(), a.want.MaxBytes)/8
 }
 

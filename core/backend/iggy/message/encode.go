@@ -51,7 +51,10 @@ func (e *encoder) begin(codec record.Codec, t transaction) {
 	e.copies, e.common = codec != record.None, plainBlock
 	if e.copies || t.label != "" {
 		const most = 128 // an upper bound on the size of the common headers
-		e.common = slices.Clip(t.appendHeaders(appendCodec(append(e.memory.take(most), plainBlock...), codec)))
+		block := append(e.memory.take(most), plainBlock...)
+		block = appendCodec(block, codec)
+		block = t.appendHeaders(block)
+		e.common = slices.Clip(block)
 	}
 }
 

@@ -108,8 +108,14 @@ type batchEncoder struct {
 
 // start prepares for a batch. Either encodeMarker or beginRecords follows.
 func (c *batchEncoder) start(b record.Batch, limits Limits) {
-	c.batch, c.limits, c.bytes, c.index, c.reserved, c.random = b, limits, 0, 0, 0, RandomID()
-	c.appendTime, c.envelopes = b.LogAppendTime(), 0
+	c.batch = b
+	c.limits = limits
+	c.random = RandomID()
+	c.appendTime = b.LogAppendTime()
+	c.bytes = 0
+	c.index = 0
+	c.envelopes = 0
+	c.reserved = 0
 	if limits.WriterEpoch {
 		c.reserved = writerSize
 	}

@@ -65,7 +65,8 @@ func (f *marks) transaction(m *Message) (t transaction, _ error) {
 	case string(labelAbort):
 		t.label = labelAbort
 	}
-	if t.label != "" && len(f.producer) == producerSize && (!t.isMarker() || len(m.Payload) == markerSize) {
+	validPayload := !t.isMarker() || len(m.Payload) == markerSize
+	if t.label != "" && len(f.producer) == producerSize && validPayload {
 		t.producerID = int64(binary.LittleEndian.Uint64(f.producer))
 		t.producerEpoch = int16(binary.LittleEndian.Uint16(f.producer[8:]))
 		if t.producerID >= 0 && t.producerEpoch >= 0 {

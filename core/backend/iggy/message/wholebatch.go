@@ -84,8 +84,10 @@ func UnwrapBatch(m *Message) (b record.Batch, expected Mark, ok bool) {
 		Position: Position(binary.LittleEndian.Uint64(place)), Offset: b.BaseOffset, // #nosec G115 -- an i64
 		MaxTime: int64(binary.LittleEndian.Uint64(place[8:])), // #nosec G115 -- an i64
 	}
-	if err != nil || len(rest) > 0 || min(int64(expected.Position), expected.MaxTime, b.BaseOffset) < 0 ||
-		!IsFiller(&b) && (b.LastOffsetDelta < 0 || b.BaseOffset >= math.MaxInt64-int64(b.LastOffsetDelta)) {
+	isOneBatch := err == nil && len(rest) == 0
+	isPlaced := expected.Position >= 0 && expected.MaxTime >= 0 && b.BaseOffset >= 0
+	hasValidEnd := b.LastOffsetDelta >= 0 && b.BaseOffset < math.MaxInt64-int64(b.LastOffsetDelta)
+	if !isOneBatch || !isPlaced || (!hasValidEnd && !IsFiller(&b)) {
 		return record.Batch{}, Mark{}, false
 	}
 	return b, expected, true
@@ -113,7 +115,8 @@ func placeOf(block []byte) (place []byte) {
 		if !ok {
 			return nil
 		}
-		switch block = rest; {
+		block = rest
+		switch {
 		case e.keyKind != kindString:
 		case string(e.key) == headerVersion:
 			version = e.value

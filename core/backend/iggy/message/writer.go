@@ -66,8 +66,11 @@ func WithWriterEpoch(messages []Message, w Writer) []Message {
 // It is false for a message without a writer epoch. A header without a journal matches any.
 func WrittenBefore(m *Message, w Writer) bool {
 	value := trailingWriter(m.UserHeaders)
-	if value == nil || binary.LittleEndian.Uint64(value) >= w.Epoch ||
-		len(value) == 16 && binary.LittleEndian.Uint64(value[8:]) != w.Journal {
+	if value == nil || binary.LittleEndian.Uint64(value) >= w.Epoch {
+		return false
+	}
+	namesJournal := len(value) == 16
+	if namesJournal && binary.LittleEndian.Uint64(value[8:]) != w.Journal {
 		return false
 	}
 	return endsWithEntry(m.UserHeaders, len(writerPrefix)+len(value)) && FromGateway(m)

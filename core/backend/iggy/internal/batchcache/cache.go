@@ -79,7 +79,8 @@ func (c *Cache) AheadRoom() int64 {
 	if time.Since(c.sharedAt) < ttl {
 		quarters = 1 // leave the rest for batches that are Behind, so that the readers may drift apart
 	}
-	return (c.budget-min(c.classes[Tail].bytes, c.budget/2))/4*quarters - c.classes[Ahead].bytes - c.reserved
+	forLagging := c.budget - min(c.classes[Tail].bytes, c.budget/2)
+	return forLagging/4*quarters - c.classes[Ahead].bytes - c.reserved
 }
 
 // Reserve sets n bytes of the budget aside for a load, and evicts batches to make room. The first call of
@@ -135,10 +136,12 @@ func (c *Cache) victim(now time.Time) *entry {
 	switch {
 	case lagging == nil:
 		return tail
-	case c.classes[Tail].bytes <= c.budget/2,
-		lone && now.Sub(tail.added) < ttl,
-		now.Sub(lagging.added) >= ttl && lagging.added.Before(tail.added):
-		return lagging
+	case c.classes[Tail].bytes <= c.budget/2:
+		return lagging // the tail is within its half
+	case lone && now.Sub(tail.added) < ttl:
+		return lagging // the tail's batch may still get a reader
+	case now.Sub(lagging.added) >= ttl && lagging.added.Before(tail.added):
+		return lagging // it is unwanted, and the older one
 	}
 	return tail
 }

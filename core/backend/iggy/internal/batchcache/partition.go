@@ -81,7 +81,10 @@ func (p *Partition) AddBatches(batches []record.Batch, buffers []*Buffer) {
 			p.drop(func(*entry) bool { return true }) // an offset was assigned twice, or a reader was faster
 		}
 		// A record without a timestamp gets the server's time, which only a poll shows.
-		if b.MaxTimestamp < 0 || b.BaseTimestamp < 0 && !b.LogAppendTime() || b.BaseOffset < p.view.Compacted.End() || len(b.Bytes) == record.HeaderSize {
+		lacksTimestamp := b.MaxTimestamp < 0 || (b.BaseTimestamp < 0 && !b.LogAppendTime())
+		mayBeHidden := b.BaseOffset < p.view.Compacted.End()
+		onlyHeader := len(b.Bytes) == record.HeaderSize
+		if lacksTimestamp || mayBeHidden || onlyHeader {
 			continue
 		}
 		produced := Batch{Batch: b}
@@ -121,10 +124,12 @@ func (p *Partition) insert(batches []Batch, rebuilt bool) {
 			batch: b.Bytes, buffer: b.Buffer, cost: b.Buffer.Cost(len(b.Bytes)) + entryOverhead,
 		}
 		if p.seek(e.first) != at {
-			p.batches, run = slices.Insert(p.batches, at, run...), run[:0]
+			p.batches = slices.Insert(p.batches, at, run...)
+			run = run[:0]
 			at = p.seek(e.first)
 		}
-		if (at == len(p.batches) || p.batches[at].first >= e.next) && e.cost <= p.cache.budget {
+		overlaps := at < len(p.batches) && p.batches[at].first < e.next
+		if !overlaps && e.cost <= p.cache.budget {
 			e.buffer.retain()
 			p.cache.link(e)
 			run = append(run, e)
@@ -160,7 +165,8 @@ func (p *Partition) FindRun(v View, offset, end, offsets int64) (first int64) {
 		if e.first != next {
 			first = e.first
 		}
-		if next = e.next; next-first >= offsets || next >= end {
+		next = e.next
+		if next-first >= offsets || next >= end {
 			return first
 		}
 	}

@@ -16,7 +16,8 @@ const minLent = 8 << 10
 func (p *Partition) run(offset, end int64, maxBytes int, atLeastOne bool) (run []*entry, size int) {
 	run = p.batches[p.seek(offset):]
 	for i, e := range run {
-		if e.first > offset || e.first >= end || size+len(e.batch) > maxBytes && !(atLeastOne && i == 0) {
+		fits := size+len(e.batch) <= maxBytes || (atLeastOne && i == 0)
+		if e.first > offset || e.first >= end || !fits {
 			return run[:i], size
 		}
 		offset, size = e.next, size+len(e.batch)
@@ -70,7 +71,9 @@ func (p *Partition) Lend(v View, offset, end int64, maxBytes int, usable func(re
 	if len(run) == 0 || size < minLent*len(run) {
 		return Loan{}, false
 	}
-	if l.Next = run[len(run)-1].next; l.Next > end || l.Next < end && size <= maxBytes/2 {
+	l.Next = run[len(run)-1].next
+	stopsEarly := l.Next < end && size <= maxBytes/2
+	if l.Next > end || stopsEarly {
 		return Loan{}, false
 	}
 	for _, e := range run {
@@ -78,7 +81,8 @@ func (p *Partition) Lend(v View, offset, end int64, maxBytes int, usable func(re
 		if err != nil || !usable(b) {
 			return Loan{}, false
 		}
-		l.Batches, l.Records = append(l.Batches, e.batch), l.Records+record.DataRecords(e.batch)
+		l.Batches = append(l.Batches, e.batch)
+		l.Records += record.DataRecords(e.batch)
 	}
 	l.held = p.cache.hold(nil, run)
 	return l, true

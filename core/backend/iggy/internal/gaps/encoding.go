@@ -31,7 +31,9 @@ func Decode(b []byte) (ranges []Range, err error) {
 		if n <= 0 || m <= 0 || r.First < last || r.Next <= r.First {
 			return nil, fmt.Errorf("%w: offset ranges in the journal are corrupt", backend.ErrStorage)
 		}
-		ranges, b, last = append(ranges, r), b[n+m:], r.Next
+		ranges = append(ranges, r)
+		last = r.Next
+		b = b[n+m:]
 	}
 	return ranges, nil
 }

@@ -101,7 +101,8 @@ func (s *Set) SkipBackward(end message.Position) message.Position {
 func (s *Set) AddMissing(r Range) (added bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.missing, added = insert(s.missing, r); len(s.missing) > maxMissing {
+	s.missing, added = insert(s.missing, r)
+	if len(s.missing) > maxMissing {
 		// Forget the first range, or the last if the first is the new one. The reader that has added the
 		// new range needs it to get past those offsets.
 		oldest := 0
@@ -219,7 +220,8 @@ func (s *Set) FirstSalvaged(r Range) (m message.Message, ok bool) {
 	defer s.mu.Unlock()
 	for offset := range s.salvaged {
 		if offset >= r.First && offset < r.Next {
-			m, ok, r.Next = s.salvaged[offset], true, offset
+			m, ok = s.salvaged[offset], true
+			r.Next = offset // from now on, only an earlier message matches
 		}
 	}
 	return m, ok
