@@ -21,6 +21,10 @@ import (
 	"github.com/iggykafka/gateway/internal/storage/format"
 )
 
+// This file implements backend.Backend. Each method makes one of three checks, and then delegates. serving checks that
+// the store is open, leading also confirms the lease, and owning also requires that this gateway holds the journal.
+// store.go has all three.
+
 var (
 	_ backend.Backend        = (*Store)(nil)
 	_ backend.LeaderEpochs   = (*Store)(nil)
@@ -99,6 +103,7 @@ func (s *Store) AlterTopic(ctx context.Context, id uuid.UUID, change func(map[st
 	return s.mirrors.alterTopic(ctx, id, change)
 }
 
+// partition returns a partition that this gateway leads, once the lease is confirmed.
 func (s *Store) partition(ctx context.Context, id backend.Partition) (*partition.Partition, error) {
 	if err := s.leading(ctx); err != nil {
 		return nil, err
@@ -118,7 +123,8 @@ func (s *Store) Append(ctx context.Context, batches []backend.Append) []backend.
 // are the real limit.
 const concurrentReads = 32
 
-// Concurrency implements backend.Concurrent.
+// Concurrency implements backend.Concurrent. If self is not s, the caller has a type that embeds the store and has
+// inherited this method. Such a wrapper may not be safe for concurrent calls, so it gets no concurrency.
 func (s *Store) Concurrency(self backend.Logs) backend.Concurrency {
 	if own, _ := self.(*Store); own != s {
 		return backend.Concurrency{}
@@ -148,7 +154,8 @@ func (s *Store) Read(ctx context.Context, r backend.Read) ([]byte, backend.Bound
 	return p.Read(ctx, r)
 }
 
-// RangeReader is for the gateway's Fetch handler, which sends cached batches without a copy.
+// RangeReader is for the gateway's Fetch handler, which sends cached batches without a copy. It returns nil if self is
+// a type that embeds the store, because the reader would bypass that type's own Read.
 func (s *Store) RangeReader(self backend.Logs) rangelog.Reader {
 	if own, _ := self.(*Store); own != s {
 		return nil
@@ -329,7 +336,8 @@ func (s *Store) ChangeEntries(ctx context.Context, kind string, changes map[stri
 	return meta.ChangeEntries(ctx, kind, changes)
 }
 
-// entriesOf returns where the entries of a kind are. A member's cache lacks those of transactions.
+// entriesOf returns the store that has the entries of a kind. Members do not cache those of transactions, so only the
+// holder of the journal has them.
 func (s *Store) entriesOf(kind string) (*metastore.Store, error) {
 	if kind != format.KindTransaction {
 		return s.meta, nil
@@ -347,7 +355,7 @@ func (s *Store) Sizes(ctx context.Context, id uuid.UUID) ([]int64, error) {
 	}
 	sizes, err := s.catalog.Sizes(ctx, id)
 	for i := range int32(len(sizes)) { // #nosec G115 -- a number of partitions
-		base, _ := metastore.LoadBase(s.meta, backend.Partition{Topic: id, Index: i}) // a corrupt one counts nothing
+		base, _ := metastore.LoadBase(s.meta, backend.Partition{Topic: id, Index: i}) // a corrupt base counts as empty
 		sizes[i] += base.Bytes
 	}
 	return sizes, err

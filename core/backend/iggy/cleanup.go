@@ -41,8 +41,9 @@ func defaultCompaction() Compaction {
 // rewritings are the values of iggy.compaction.rewrite. An empty value means the first.
 var rewritings = []string{string(catalog.RewriteAuto), string(catalog.RewriteAlways), string(catalog.RewriteNever)}
 
-// startCleanup runs compaction, retention and the audit of log starts until the store closes. Each has its own
-// goroutine, because a compaction pass can take much longer than retention may wait.
+// startCleanup runs compaction, retention and the audit of log starts in the background, until the store closes. Each
+// has its own goroutine, because a compaction pass can take much longer than retention may wait. It also keeps the
+// estimate of the server's clock current, which they need.
 func (s *Store) startCleanup() {
 	c, e := s.newCleaner(), retention.New(s.opts.Now, s.log)
 	s.tasks.Repeat(cmp.Or(s.cfg.Compaction.Interval, defaultCompaction().Interval), func(ctx context.Context) { s.compact(ctx, c) })
@@ -63,8 +64,9 @@ func (s *Store) newCleaner() *cleaner.Cleaner {
 	})
 }
 
-// readyForCleanup reports whether any topic is managed, the server's time is known, and the topics'
-// configs are current. A native client may have changed a topic's retention.
+// readyForCleanup reports whether a round of compaction or retention should run now. The store must be healthy, lead
+// partitions of a topic whose cleanup.policy it applies, and know the server's time. It also refreshes the topics,
+// because a native client may have changed a topic's retention.
 func (s *Store) readyForCleanup(ctx context.Context) bool {
 	if s.Healthy(ctx) != nil {
 		return false
@@ -77,7 +79,7 @@ func (s *Store) readyForCleanup(ctx context.Context) bool {
 	return false
 }
 
-// compact runs one round of the cleaner.
+// compact runs one round of compaction, for the partitions that this gateway leads.
 func (s *Store) compact(ctx context.Context, c *cleaner.Cleaner) {
 	if !s.readyForCleanup(ctx) {
 		return
@@ -93,6 +95,7 @@ func (s *Store) compact(ctx context.Context, c *cleaner.Cleaner) {
 			}
 			partitions = append(partitions, cleaner.Partition{
 				ID: p.ID, Topic: t.Info.Name, Log: p.ForCleaner(), Rewriter: p.ForRewrites(),
+				// A round can take long, so the cleaner asks for the settings again while it works.
 				Settings: func() cleaner.Settings {
 					now := p.Topic()
 					if now == nil {

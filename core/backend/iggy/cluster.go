@@ -11,7 +11,7 @@ var (
 	_ backend.TopicReplication = (*Store)(nil)
 )
 
-// StorageNodes implements backend.Replication. A standby knows the nodes too.
+// StorageNodes implements backend.Replication. It works on a standby too, and returns nil unless Iggy is a cluster.
 func (s *Store) StorageNodes() backend.StorageNodes {
 	if cluster := s.cluster.Load(); cluster != nil {
 		return (*cluster).Status()

@@ -107,7 +107,7 @@ func DefaultConfig() Config {
 	}
 }
 
-// minSendBytes is what even the smallest send should carry.
+// minSendBytes is the smallest value of iggy.send_bytes.
 const minSendBytes = 1 << 10
 
 // The values of iggy.durability. An empty value means the default.
@@ -158,7 +158,7 @@ func (c Config) token() (string, error) {
 	return token, nil
 }
 
-// Validate reports all faults, one a line, each with the key's full name.
+// Validate reports all invalid settings, one on each line, with the key's full name.
 func (c Config) Validate() error {
 	_, tokenErr := c.token()
 	faults := []error{c.Config.Validate(), tokenErr}

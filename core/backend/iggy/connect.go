@@ -27,7 +27,8 @@ var protocols = []string{protocolAuto, string(driver.Protocol08), string(driver.
 // waitLogInterval is the time between two log lines about an unreachable server.
 const waitLogInterval = time.Minute
 
-// dial returns the driver for the server's protocol. The driver is not started yet.
+// dial returns the driver for the server's protocol, which it detects unless iggy.protocol names one. The driver is not
+// started yet.
 func dial(ctx context.Context, cfg Config, opts Options) (d driver.Driver, err error) {
 	if cfg.Token, err = cfg.token(); err != nil {
 		return nil, err
@@ -66,7 +67,7 @@ func awaitProtocol(ctx context.Context, cfg client.Config, on network.Network, l
 		if err == nil || errors.As(err, new(*driver.UnsupportedError)) || errors.As(err, new(*driver.ConfigError)) {
 			return protocol, err
 		}
-		if cause == nil || ctx.Err() == nil {
+		if cause == nil || ctx.Err() == nil { // keep the last error that is not caused by the end of ctx
 			cause = err
 		}
 		switch {

@@ -19,21 +19,26 @@ import (
 	"github.com/iggykafka/gateway/core/topicconfig"
 )
 
-// surveyInterval is the time between two checks for the topic changes of native clients.
-const surveyInterval = 500 * time.Millisecond
+// catalogRefreshInterval is how often the controller refreshes its catalog, to find the topic changes of native clients.
+// Members learn of those only from the controller.
+const catalogRefreshInterval = 500 * time.Millisecond
 
-// controller is the side of a gateway that holds the journal. It owns the topics, the groups and
-// the producer ids, and lets package control serve the members. One goroutine calls acquire,
-// start and becomeReady, in that order.
+// controller is the side of a gateway that takes effect if the gateway acquires the journal. It then owns the topics,
+// the groups and the producer IDs, and runs package control, which serves the members. Every gateway among several has
+// one, and one goroutine takes it through these stages:
+//
+//  1. acquire waits as a standby until the gateway holds the journal.
+//  2. start begins to serve the members, and loads the topics.
+//  3. becomeReady tells all gateways that the group and transaction coordinators run here.
 type controller struct {
 	*environment
 	member *member.Member
 
-	journal   atomic.Pointer[journal.Journal]
+	journal   atomic.Pointer[journal.Journal] // nil until acquire has succeeded
 	control   *control.Controller
 	clusterID string
-	loaded    chan struct{} // closed when environment.owner is set
-	// coordinating is true once the coordinators run. ready is closed when Membership shows that.
+	loaded    chan struct{} // closed when start has loaded the topics, and has set environment.owner
+	// coordinating is true once the coordinators run. ready is closed once this gateway's own Membership shows that.
 	coordinating atomic.Bool
 	ready        chan struct{}
 }
@@ -56,19 +61,23 @@ func (c *controller) acquire(ctx context.Context) error {
 
 func (c *controller) acquired() bool { return c.journal.Load() != nil }
 
-// holds reports whether the journal's lease is within its grace. It does not wait for a renewal.
+// holds reports whether this gateway may act as the journal's holder right now, because its lease has a recent
+// confirmation. It does not wait for one.
 func (c *controller) holds() bool {
 	own := c.journal.Load()
 	return own != nil && own.Confirmed()
 }
 
-// inOffice reports whether the coordinators run, and requests may wait for the journal's lease.
+// inOffice reports whether clients should be sent to this gateway's coordinators. Those must be running, and the
+// journal's lease must be confirmed, or so recently confirmed that requests wait for the next confirmation instead of
+// failing. Unlike holds, it thus stays true during a slow write.
 func (c *controller) inOffice() bool { return c.coordinating.Load() && c.journal.Load().Awaitable() }
 
-// start serves the members, and then reads the topics. Their leases cannot wait for that.
+// start begins to serve the members, and then loads the topics. It keeps that order because the members' leases are
+// running out, and loading can take long.
 func (c *controller) start(ctx context.Context) error {
 	own := c.journal.Load()
-	c.member.Promote(own) // before any write, which may be slow
+	c.member.Promote(own) // first, because the member's granted lease could run out during a slow write
 	meta, clusterID, err := c.openAsHolder(ctx, own)
 	if err != nil {
 		return c.journalError(err)
@@ -91,14 +100,15 @@ func (c *controller) start(ctx context.Context) error {
 	}
 	c.owner.Store(o)
 	close(c.loaded)
-	c.tasks.Repeat(surveyInterval, func(ctx context.Context) {
-		_ = o.catalog.Refresh(ctx, time.Now().Add(-surveyInterval/2)) // the next round tries again
+	c.tasks.Repeat(catalogRefreshInterval, func(ctx context.Context) {
+		_ = o.catalog.Refresh(ctx, time.Now().Add(-catalogRefreshInterval/2)) // after an error, the next round tries again
 	})
 	return nil
 }
 
-// privateCopy returns topic configs whose defaults change independently. The shared ones follow
-// the member's cache, which lags behind the journal.
+// privateCopy returns a copy of the topic configs for the controller's catalog, whose topic defaults it can change on
+// its own. The gateway's shared configs cannot serve for that, because their defaults follow the member's cache, which
+// lags behind the journal.
 func privateCopy(configs Resolver) (Resolver, error) {
 	if shared, ok := configs.(*topicconfig.Catalog); ok {
 		return shared.With(shared.Defaults())
@@ -119,7 +129,7 @@ func (c *controller) becomeReady(ctx context.Context) error {
 	return nil
 }
 
-// newEpoch is catalog.Deps.NewEpoch.
+// newEpoch is catalog.Deps.NewEpoch. It takes a new term, so the epoch is above those of all present leaders.
 func (c *controller) newEpoch(ctx context.Context) (fence.Epoch, error) {
 	term, err := c.control.NewTerm(ctx)
 	return fence.NewTerm(c.clusterID, term, true).First(), unavailable(err)
@@ -141,8 +151,8 @@ func (c *controller) SetTopics(ctx context.Context, partitions map[uuid.UUID]int
 	return c.control.SetTopics(ctx, partitions)
 }
 
-// Quiesce implements catalog.Leaders. A gateway that is assigned a partition later knows by then
-// that the topic is being deleted.
+// Quiesce implements catalog.Leaders. It asks every gateway that may lead a partition of the topic to finish its sends.
+// Later leaders need no call, because they learn from the journal that the topic is being deleted.
 func (c *controller) Quiesce(ctx context.Context, topic backend.Topic) error {
 	ctx, cancel := context.WithTimeout(ctx, 2*c.cfg.RequestTimeout)
 	defer cancel()
@@ -158,7 +168,8 @@ func (c *controller) Quiesce(ctx context.Context, topic backend.Topic) error {
 	}
 	calls, ctx := errgroup.WithContext(ctx)
 	for _, g := range view.Membership().Gateways {
-		if slices.Contains(leaders, g.ID) || slices.Contains(leaders, backend.NoGateway) { // any of them may be releasing it
+		// A partition that shows no leader may be in the middle of a move, so any gateway may still be sending to it.
+		if slices.Contains(leaders, g.ID) || slices.Contains(leaders, backend.NoGateway) {
 			calls.Go(func() error {
 				if _, err := drainCall.Call(ctx, c.opts.ScaleOut.Peers, view.PeerAddress(g.ID), topic.ID); err != nil {
 					return fmt.Errorf("topic %s cannot be deleted while gateway %d may write to it: %w", topic.Name, g.ID, err)
@@ -170,7 +181,8 @@ func (c *controller) Quiesce(ctx context.Context, topic backend.Topic) error {
 	return unavailable(calls.Wait())
 }
 
-// close releases the journal, if the gateway holds it. The goroutine that starts it has ended.
+// close stops the controller and releases the journal, if the gateway holds it. The goroutine that calls acquire and
+// start must have ended.
 func (c *controller) close() error {
 	if c.control != nil {
 		c.control.Stop()

@@ -8,6 +8,15 @@
 //
 // This package is for programs that choose their backend in code, instead of with storage.backend.
 //
+// # Terms
+//
+//   - The "journal" is the internal stream: a key-value log in Iggy that has all of the deployment's metadata.
+//   - The journal's "holder" or "owner" is the one gateway that may write to it, because it has the journal's "lease".
+//     A "standby" reads the journal, and waits to take that lease over.
+//   - With several active gateways ("scale-out"), the holder is the "controller", and every gateway is a "member" with
+//     a lease and a cache of the journal.
+//   - A "native" client is one that uses Iggy directly, without the gateway.
+//
 // # Packages
 //
 // [Store] is a facade. store.go builds its parts, and backend.go delegates to them:
@@ -50,10 +59,10 @@
 //
 // # Several active gateways
 //
-// A store has one of two modes. lone.go is the only active gateway. With [ScaleOutOptions],
-// gateway.go joins the other gateways and implements the roles. leader.go serves the topics and the
-// assigned partitions from the member's cache. controller.go takes over what only the holder of the
-// journal does, if the gateway gets the journal.
+// A store has one of two modes. lone.go has that of the only active gateway. With [ScaleOutOptions], gateway.go has
+// that of one among several. Such a gateway has two sides. leader.go serves the topics and the assigned partitions from
+// the member's cache. controller.go does what only the holder of the journal does, if the gateway becomes that.
+// environment.go has what both modes share.
 //
 // # Guarantees
 //
@@ -71,7 +80,7 @@
 //
 // # Round trips
 //
-// An operation takes these sequential requests:
+// An operation takes this many requests to Iggy, one after another:
 //
 //   - A Produce or a transaction marker takes one from Iggy 0.9 on. On 0.8 it takes two, because a poll has to
 //     find the offset, or one with iggy.sole_writer and without iggy.standby.
@@ -80,14 +89,19 @@
 //   - A transaction of one Produce takes four, or eight on 0.8: its partitions are saved before its records,
 //     and its decision before its markers.
 //
-// If several batches were in progress, a partition's next send waits for their successors, for a quarter of the
-// last send's duration, or all of it after batches of 8 KiB, and at most 10 ms. Partitions are written and read
-// in parallel, on 4 to 16 connections each way and for each node. Without iggy.sole_writer, the first send to a
-// partition that has been idle for a second polls its end first, unless the topic has consumers, or so many
-// partitions need that poll that one description replaces it. On 0.9 and later, the first send to a partition
-// is read back whenever the server may have restarted since the last such check, or since the gateway created
-// the topic. The second send to a new partition polls the first message, because the end does not show whether
-// a log has lost its only one.
+// If a partition's last send had several batches, their producers are probably about to send more. The next send waits
+// for those batches for a quarter of the last send's duration, or for all of it after batches of 8 KiB, and for at most
+// 10 ms. Partitions are written and read in parallel, on 4 to 16 connections each way and for each node.
+//
+// Some sends take an extra poll:
+//
+//   - Without iggy.sole_writer, the first send to a partition that has been idle for a second polls the log's end
+//     first. That is not needed if the topic has consumers. If many partitions need that poll, one request for the
+//     topic's statistics replaces it.
+//   - On 0.9 and later, the first send to a partition is read back whenever the server may have restarted since the
+//     last such check, or since the gateway created the topic.
+//   - The second send to a new partition polls the first message, because the log's end does not show whether a log has
+//     lost its only message.
 //
 // # Reads
 //
@@ -101,27 +115,31 @@
 // fastest level, unless that would not make them smaller. Records from release 0.1.0 have no codec header, and
 // are sent uncompressed.
 //
-// A poll takes only a count, which package stored lowers before large messages and after a timeout. Large
-// messages that a native client or an earlier release wrote in the middle of a log can still cause one huge
-// response.
+// A poll is limited only by a count of messages, and not by bytes. Package stored lowers the count before messages that
+// it knows to be large, and after a timeout. Large messages that a native client or an earlier release wrote in the
+// middle of a log can still cause one huge response.
 //
 // # Finding native writes
 //
-// While a topic has consumers, the gateway lists each stream's topics every iggy.poll_interval, and as often as
-// every 10 ms after a native message. A check takes about 350 bytes for each topic. Those above 8 KiB are
-// limited to 2 MiB/s for the topics in which a consumer has reached the end of a partition, and to 16 KiB/s or
-// one in 30 s for the others. The poller of package bounds checks only what has changed, but also describes up
-// to ten topics a second in turn, and polls up to ten partitions of each. Lookups of known topics list all
-// topics once a second, or less often with over 40 of them, down to every 10 s. Retention does so every 2 s.
-// Only a whole message shows where a log starts, so a description confirms the start of a log whose first
-// message is large, also without consumers. That message is polled again after 10 s for each KiB. With
-// iggy.sole_writer, it checks once a second, only to find deleted segments.
+// Iggy does not tell the gateway when a native client writes. So while a topic has consumers, the gateway "checks" for
+// new messages by listing each stream's topics. It does so every iggy.poll_interval, and as often as every 10 ms after
+// a native message. With iggy.sole_writer, it checks once a second, only to find deleted segments.
 //
-// A Fetch counts the records of a consumer that lags with the known bounds, and polls an expired start only in
-// the partitions that it reads. That consumer could read from a log that was purged and refilled between two
-// checks. So unless its poll returns a message that is 2 s older than the last comparison of the log's first
-// message, the gateway polls that message again, at most once a second. It always does so on a cluster, and
-// while it has no estimate of Iggy's clock.
+// A check transfers about 350 bytes for each topic. Checks above 8 KiB are rate-limited: to 2 MiB/s for the topics in
+// which a consumer has reached the end of a partition, and to 16 KiB/s or one in 30 s for the others. The poller of
+// package bounds looks closer only at what has changed. It also gets the statistics of up to ten topics a second in
+// turn, and polls up to ten partitions of each. Lookups of known topics list all topics once a second, or less often
+// with over 40 of them, down to every 10 s. Retention does so every 2 s.
+//
+// A poll shows where a log starts only by returning its whole first message. If that message is large, the topic's
+// statistics confirm the start instead, even without consumers. The message is then polled again after 10 s for each
+// KiB of its size.
+//
+// For a consumer that lags, a Fetch counts the available records from the known bounds. It polls an outdated log start
+// only in the partitions that it reads. Such a consumer could read from a log that was purged and refilled between two
+// checks. To detect that, the gateway polls the log's first message again and compares it, at most once a second. It
+// skips that if the consumer's poll has returned a message that is 2 s older than the last comparison. It never skips
+// it on a cluster, or while it has no estimate of Iggy's clock.
 //
 // On 0.10, each node also holds a waiting poll for up to 56 topics with consumers, of up to 1,000 partitions
 // each. The checks cover the rest, a consumer's first second, and topics that Kafka producers are writing to.
@@ -129,9 +147,10 @@
 //
 // # Purges
 //
-// After a purge is accepted, the partition has no log start, hidden offsets or transactions. Committed offsets
-// stay, so groups whose clients do not check leader epochs have to be reset. A rewritten partition keeps its
-// base, because a purge looks like a power failure.
+// A native client can "purge" a topic, which empties its logs and starts their offsets at 0 again. After an operator
+// has accepted a purge, the partition has no log start, hidden offsets or transactions. Committed offsets stay, so
+// groups whose clients do not check leader epochs have to be reset. A rewritten partition keeps its base, because a
+// purge looks like a power failure.
 //
 // Iggy does not report a purge. If native clients have already written past the old end, consumers can skip
 // records for about a second before the partition is refused. The gateway misses such a refill if retention has
@@ -170,8 +189,8 @@
 // the clients of a busy shard, which the gateway notices only if the list is slow or lacks one of its own
 // connections.
 //
-// A gateway that steps down builds a new fx graph. That needs app.Main: with a plain fx.App, Start waits for
-// the lease, and losing it ends the program.
+// A gateway that loses its lease builds a new fx graph, and becomes a standby. That needs app.Main: with a plain
+// fx.App, Start waits for the lease, and losing it ends the program.
 //
 // Before it serves clients, the new gateway reads the journal's current generation, unless it has followed it
 // as a standby. Before a partition's first use, it reads the log end offset, stores a fence, and after a crash

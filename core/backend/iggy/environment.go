@@ -25,10 +25,11 @@ import (
 	"github.com/iggykafka/gateway/internal/util/tasks"
 )
 
-// maxPrefetches limits the polls ahead of readers. They share the cache, so more would be smaller.
+// maxPrefetches limits how many polls read ahead of consumers at once. Their results share the cache, so with more of
+// them, each would have to be smaller.
 const maxPrefetches = 4
 
-// environment is what a store has in every role: its settings, its goroutines and its server.
+// environment is what all parts of a store share, in both modes: the settings, the goroutines and the driver.
 type environment struct {
 	cfg     Config
 	configs Resolver
@@ -36,28 +37,29 @@ type environment struct {
 	log     *zap.Logger
 
 	tasks       *tasks.Group
-	guard       *diskguard.Guard
+	guard       *diskguard.Guard // stops writes after the server's disk has failed
 	failedReads *stored.FailedReads
 	cache       *batchcache.Cache
-	follower    journal.Follower
-	withdrawn   context.Context
+	follower    journal.Follower // what this gateway has read of the journal as a standby
+	withdrawn   context.Context  // canceled by Store.Withdraw
 	withdraw    context.CancelFunc
-	// id names this store as the journal's holder and as a member.
+	// id identifies this store, as the journal's holder and as a member. former has the IDs of the closed stores that
+	// came before it in this process; see InheritLeases.
 	id     uuid.UUID
 	former lease.Predecessors
 
-	// connect sets these.
+	// Store.open and connect set these.
 	names     catalog.Names
-	gate      *agreement.Gate
+	gate      *agreement.Gate // compares this gateway's settings with those of the others
 	server    driver.Driver
-	clock     *clock.Clock
-	cluster   atomic.Pointer[driver.Cluster] // nil unless the server is one
-	connected bool
+	clock     *clock.Clock                   // an estimate of the server's clock
+	cluster   atomic.Pointer[driver.Cluster] // nil unless the server is a cluster
+	connected bool                           // connect has succeeded
 
 	// The mode sets these.
-	lost   atomic.Pointer[<-chan struct{}] // closed with the lease; nil until there is one
+	lost   atomic.Pointer[<-chan struct{}] // the channel is closed when the lease is lost; nil until there is one
 	owner  atomic.Pointer[owner]           // nil until the gateway holds the journal
-	epochs epochs.Topics                   // empty if each partition has its own
+	epochs epochs.Topics                   // the leader epochs; empty with scale-out, where assignments have them
 }
 
 func newEnvironment(cfg Config, configs Resolver, opts Options) *environment {
@@ -102,7 +104,8 @@ func (e *environment) journalOptions() journal.Options {
 	}
 }
 
-// connections returns the gateway's connections as Iggy lists them, if it does.
+// connections returns the gateway's connections to Iggy, as the server lists them. It returns nil for a server whose
+// list of clients cannot be used.
 func (e *environment) connections() []string {
 	if peers := e.server.Capabilities().Peers; peers != nil {
 		return peers.Locals()
@@ -132,8 +135,8 @@ func (e *environment) leaseLost() bool {
 	return lost != nil && tasks.Closed(*lost)
 }
 
-// openAsHolder checks a journal that this gateway has acquired, and stores the gateway's settings
-// and a cluster ID in it.
+// openAsHolder prepares a journal that this gateway has just acquired. It checks that this release can read all values,
+// stores the gateway's settings, and stores a cluster ID if there is none.
 func (e *environment) openAsHolder(ctx context.Context, j metastore.Journal) (meta *metastore.Store, clusterID string, err error) {
 	if meta, err = metastore.Open(j, e.opts.commitTimeout); err != nil {
 		return nil, "", err
@@ -145,7 +148,7 @@ func (e *environment) openAsHolder(ctx context.Context, j metastore.Journal) (me
 	return meta, clusterID, err
 }
 
-// owner is what only the holder of the journal has: the only active gateway, or the controller.
+// owner has the parts that exist only in the holder of the journal, which is the only active gateway or the controller.
 type owner struct {
 	meta        *metastore.Store
 	catalog     *catalog.Catalog
@@ -153,7 +156,8 @@ type owner struct {
 	producerIDs *metastore.ProducerIDs
 }
 
-// newOwner returns an owner whose catalog is not loaded. newEpoch is that of catalog.Deps.
+// newOwner returns an owner whose catalog is not loaded yet. held is checked before each change in Iggy, and newEpoch
+// is catalog.Deps.NewEpoch.
 func (e *environment) newOwner(held fence.Lease, meta *metastore.Store, configs Resolver, newEpoch func(context.Context) (fence.Epoch, error)) *owner {
 	connections := e.cfg.Connections
 	topics := catalog.New(catalog.Deps{

@@ -24,9 +24,9 @@ import (
 	"github.com/iggykafka/gateway/internal/util/tasks"
 )
 
-// gateway is the life of a store among several active gateways. It joins as a member, and stands
-// by for the journal meanwhile. leader is its member side, and controller its side as the holder
-// of the journal.
+// gateway is the mode of a store that is one of several active gateways. It does two things at once. It joins the
+// controller as a member, and serves the partitions that it is assigned (leader). It also stands by for the journal,
+// and becomes the controller if it acquires that (controller).
 type gateway struct {
 	*environment
 	peers      *peer.Node
@@ -34,21 +34,24 @@ type gateway struct {
 	leader     *leader
 	controller *controller
 
-	// alive ends when a lease is lost, or the gateway cannot continue for another reason.
+	// alive is canceled, by lose, when a lease is lost or the gateway cannot continue for another reason. The store
+	// serves nothing from then on.
 	alive context.Context
 	lose  context.CancelCauseFunc
-	// rejoin ends with it, and tells the program to join again. An error of the start does not end it,
-	// because the next start would fail too.
+	// rejoin is canceled, by reportLoss, to tell the program that the lease is lost, so that it starts a new store and
+	// joins again. A lost lease always cancels it. Other failures do so only after Announce has succeeded: before that,
+	// they are errors of the start, and a new start would fail in the same way.
 	rejoin     context.Context
 	reportLoss context.CancelFunc
 
+	// announcing is true from the call of Announce until the controller lists the gateway. announced is closed then.
 	announcing atomic.Bool
 	announced  chan struct{}
-	leaving    atomic.Bool
+	leaving    atomic.Bool // Leave has been called
 
-	mu          sync.Mutex
+	mu          sync.Mutex // guards the callbacks
 	onPromotion []func(context.Context) error
-	onEntries   map[string][]func()
+	onEntries   map[string][]func() // by the kind of entry
 }
 
 var _ scaleout.Roles = (*gateway)(nil)
@@ -66,7 +69,7 @@ func newGateway(e *environment) *gateway {
 	return g
 }
 
-// open returns when the gateway is a member, and has the controller's current topics.
+// open implements mode. It returns when the gateway is a member, and has the controller's current topics.
 func (g *gateway) open(ctx context.Context) (parts, error) {
 	ctx, cancel := g.whileAlive(ctx)
 	defer cancel()
@@ -79,7 +82,7 @@ func (g *gateway) open(ctx context.Context) (parts, error) {
 		}
 	})
 	g.tasks.Go(func(ctx context.Context) {
-		if await(ctx, g.member.Journal().Lost()) == nil { // it includes the journal's lease
+		if await(ctx, g.member.Journal().Lost()) == nil { // after a promotion, this is the journal's lease
 			g.lose(errMembershipLost)
 			g.reportLoss()
 		}
@@ -100,7 +103,7 @@ func (g *gateway) open(ctx context.Context) (parts, error) {
 }
 
 func (g *gateway) failure() error {
-	if g.alive.Err() == nil { // unlike Cause, it takes no lock
+	if g.alive.Err() == nil { // Err takes no lock, unlike Cause, and every request comes here
 		return nil
 	}
 	return context.Cause(g.alive)
@@ -114,7 +117,7 @@ func (g *gateway) ready() error {
 }
 
 func (g *gateway) excluded() error {
-	if g.controller.acquired() { // it joins itself, which only Iggy can delay
+	if g.controller.acquired() { // it joins its own controller, so only Iggy can be the cause of a delay
 		return nil
 	}
 	return g.member.Excluded()
@@ -132,20 +135,21 @@ func (g *gateway) acquiredJournal() bool { return g.controller.acquired() }
 
 func (g *gateway) holdsJournal() bool { return g.controller.holds() }
 
-// compareSettings checks a member that has joined against its controller, which is running then.
+// compareSettings returns an error if this gateway's settings conflict with the controller's. It runs after Join, which
+// has shown that the controller is running, so the stored settings are those of a live gateway.
 func (g *gateway) compareSettings(ctx context.Context) error {
 	cache := g.member.Journal()
 	holder, _, _ := g.follower.Holder()
 	if err := g.gate.Admit(cache, holder); err != nil {
 		return err
 	}
-	_ = g.gate.StoreMember(ctx, cache, g.opts.ScaleOut.NodeID, g.id) // only doctor reads them
+	_ = g.gate.StoreMember(ctx, cache, g.opts.ScaleOut.NodeID, g.id) // only doctor reads a member's settings, so an error does no harm
 	return nil
 }
 
 var errMembershipLost = fmt.Errorf("%w: the gateway's lease has ended", backend.ErrUnavailable)
 
-// whileAlive returns a context that also ends with the gateway's leases, and with the store.
+// whileAlive returns a context that also ends when the gateway fails, or the store closes.
 func (g *gateway) whileAlive(ctx context.Context) (context.Context, func()) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	lost := context.AfterFunc(g.alive, func() { cancel(errMembershipLost) })
@@ -157,16 +161,19 @@ func (g *gateway) whileAlive(ctx context.Context) (context.Context, func()) {
 	}
 }
 
-// fail gives the leases up. The program then closes the store.
+// fail stops the gateway from serving. The program then closes the store, which gives the leases up.
 func (g *gateway) fail(cause error) {
 	explained := g.alive.Err() != nil || tasks.Closed(g.member.Journal().Lost())
-	if !explained && tasks.Closed(g.announced) { // before that, Start or Announce returns it
+	// An earlier failure or a lost lease has been logged already. Before the announcement, Start or Announce returns
+	// the cause.
+	if !explained && tasks.Closed(g.announced) {
 		g.log.Error("the gateway cannot continue", zap.Error(cause))
 	}
 	g.lose(cause)
 }
 
-// standBy waits for the journal, and then is the controller. It returns why it cannot continue.
+// standBy waits until this gateway acquires the journal, and then makes it the controller. It returns only when the
+// gateway cannot continue, with the reason.
 func (g *gateway) standBy(ctx context.Context) error {
 	ctx, cancel := g.whileAlive(ctx)
 	defer cancel()
@@ -186,7 +193,8 @@ func (g *gateway) standBy(ctx context.Context) error {
 	return context.Cause(ctx)
 }
 
-// startCoordinators runs the OnPromotion callbacks, and has the gateway named as the controller.
+// startCoordinators runs the OnPromotion callbacks, which start the coordinators. It then has all gateways name this
+// one as the controller.
 func (g *gateway) startCoordinators(ctx context.Context) error {
 	if err := retry(ctx, func() error { return g.member.Sync(ctx) }); err != nil {
 		return err
@@ -195,7 +203,9 @@ func (g *gateway) startCoordinators(ctx context.Context) error {
 	callbacks := slices.Clone(g.onPromotion)
 	g.mu.Unlock()
 	for _, start := range callbacks {
-		if g.leaving.Load() { // the program is stopping them. The gateway only lets partitions move.
+		// A program that is shutting down is stopping the coordinators. Until it exits, this controller only moves
+		// partitions.
+		if g.leaving.Load() {
 			return nil
 		}
 		if err := start(ctx); err != nil {
@@ -205,7 +215,8 @@ func (g *gateway) startCoordinators(ctx context.Context) error {
 	return g.controller.becomeReady(ctx)
 }
 
-// changed is member.Deps.Changed.
+// changed is member.Deps.Changed. It passes the changes of the member's cache on to the leader, and then to the
+// OnEntries callbacks of the kinds that have changed.
 func (g *gateway) changed(keys []string) {
 	if err := g.leader.apply(keys); err != nil {
 		g.fail(err)
@@ -229,7 +240,8 @@ func (g *gateway) changed(keys []string) {
 	}
 }
 
-// refreshTopics is catalog.SubscriberDeps.Refresh.
+// refreshTopics is catalog.SubscriberDeps.Refresh. It has the controller refresh its catalog, and then waits until the
+// member's cache has the result.
 func (g *gateway) refreshTopics(ctx context.Context, withTotals bool) (catalog.Statistics, error) {
 	ctx, cancel := context.WithTimeout(ctx, min(g.cfg.RequestTimeout, g.cfg.leaseTime()))
 	defer cancel()
@@ -248,7 +260,8 @@ func (g *gateway) refreshTopics(ctx context.Context, withTotals bool) (catalog.S
 	return statistics, unavailable(err)
 }
 
-// drain handles drainCall.
+// drain handles drainCall. It first updates the cache, which then shows the topic as being deleted, so that no new send
+// begins.
 func (g *gateway) drain(ctx context.Context, topic uuid.UUID) (peer.Empty, error) {
 	if !g.leader.started() {
 		return peer.Empty{}, backend.ErrUnavailable
@@ -259,8 +272,9 @@ func (g *gateway) drain(ctx context.Context, topic uuid.UUID) (peer.Empty, error
 	return peer.Empty{}, g.leader.logs.Drain(ctx, topic)
 }
 
-// Membership implements scaleout.Roles. It names this gateway as the controller only while that holds
-// the journal, or waits for a confirmation. The journal may still name a former process with the same node ID.
+// Membership implements scaleout.Roles. The cache may name this gateway's node ID as the controller although this
+// gateway cannot act as that: it may have lost the journal, or the record may be of an earlier process with the same
+// node ID. The result then names no controller.
 func (g *gateway) Membership() backend.Membership {
 	m := g.leader.currentView().Membership()
 	if m.Controller == m.Self && (g.alive.Err() != nil || !g.controller.inOffice()) {
@@ -312,7 +326,7 @@ func (g *gateway) Announce(ctx context.Context, endpoints []backend.Endpoint) er
 	}
 	switch {
 	case err == nil:
-		context.AfterFunc(g.alive, g.reportLoss)
+		context.AfterFunc(g.alive, g.reportLoss) // the start is complete, so any failure now makes the program join again
 	case g.withdrawn.Err() != nil:
 		return ErrWithdrawn
 	case g.alive.Err() != nil:
@@ -351,7 +365,7 @@ func (g *gateway) OnEntries(kind string, changed func()) {
 	g.onEntries[kind] = append(g.onEntries[kind], changed)
 }
 
-// handOver is Leave for a program that closes the store without it.
+// handOver implements mode. It calls Leave, unless the program has done that before closing the store.
 func (g *gateway) handOver() {
 	if g.leaving.Load() || g.alive.Err() != nil {
 		return

@@ -31,6 +31,7 @@ type Advice struct {
 	Fields []zap.Field
 }
 
+// newInspector returns an inspector that passes its findings to report.
 func newInspector(cfg Config, names catalog.Names, server driver.Driver, report func(inspect.Finding)) inspect.Inspector {
 	return inspect.Inspector{
 		Server: server, Client: cfg.Config, Names: names, InternalStream: cfg.InternalStream, Durability: cfg.durability(), Report: report,
@@ -38,8 +39,8 @@ func newInspector(cfg Config, names catalog.Names, server driver.Driver, report 
 	}
 }
 
-// checkServer logs the findings about the server after a start. A gateway that does not hold the
-// journal leaves out the checks that write or that concern topics.
+// checkServer checks the server's settings after a start, and logs the findings. A gateway that does not hold the
+// journal leaves out the checks that write, or that concern topics.
 func (e *environment) checkServer(running context.Context) {
 	o := e.owner.Load()
 	ctx, cancel := context.WithTimeout(running, inspect.Timeout)
@@ -63,10 +64,9 @@ func (e *environment) checkServer(running context.Context) {
 	}
 }
 
-// Inspect checks the server of a configuration as a start does, and reports the records that
-// are hidden. A gateway may be running meanwhile. On Iggy 0.8 it leaves messages of 256 KiB or
-// more in the topic "check" of the internal stream, if a gateway has used that stream. An
-// error means that the server is unreachable, unsupported or denies access.
+// Inspect checks the configured server as a start does, and also reports the records that are hidden. A gateway may be
+// running meanwhile. On Iggy 0.8 it leaves messages of 256 KiB or more in the topic "check" of the internal stream, if
+// a gateway has used that stream. An error means that the server is unreachable, is unsupported or denies access.
 //
 // users is true if the gateway has to read permissions (authorization.authorizer: iggy).
 // Checking passwords (sasl.plain.passwords: iggy) needs no permission, because each check
@@ -75,7 +75,8 @@ func Inspect(ctx context.Context, cfg Config, users bool, log *zap.Logger) ([]Ad
 	return InspectDeployment(ctx, cfg, users, nil, log)
 }
 
-// InspectDeployment is Inspect for a gateway with Options.Shared.
+// InspectDeployment is like Inspect, and also compares shared with the settings of the other gateways; see
+// Options.Shared.
 func InspectDeployment(ctx context.Context, cfg Config, users bool, shared *SharedSettings, log *zap.Logger) ([]Advice, error) {
 	ctx, cancel := context.WithTimeout(ctx, inspect.Timeout)
 	defer cancel()
@@ -121,6 +122,7 @@ func connectOnceWith(ctx context.Context, cfg Config, opts Options) (driver.Driv
 	if err := cfg.Config.Validate(); err != nil {
 		return nil, err
 	}
+	// dial would keep trying an unreachable server, so a plain connection tests first whether any address responds.
 	dialer := net.Dialer{Timeout: cfg.ConnectTimeout}
 	if _, err := transport.First(ctx, cfg.Addresses(), func(ctx context.Context, address string) (struct{}, error) {
 		conn, err := dialer.DialContext(ctx, "tcp", address)

@@ -22,15 +22,17 @@ import (
 	"github.com/iggykafka/gateway/internal/util/backoff"
 )
 
-// totalsInterval is the longest time between two requests for the topics' totals, which metrics need.
+// totalsInterval is the longest time between two requests to the controller for the topics' message and byte totals.
+// The metrics need those.
 const totalsInterval = 15 * time.Second
 
-// leader is the member side of a gateway. It keeps the topics and the partitions that it leads in
-// step with the member's cache, and is the same on the controller.
+// leader is the side of a gateway that serves partitions, among several active gateways. It follows the member's cache:
+// it updates the topics, opens the partitions that the controller assigns to this gateway, and stops those that the
+// controller asks it to release. The controller's own gateway has one too, which works in the same way.
 type leader struct {
 	*environment
 	member  *member.Member
-	refresh func(ctx context.Context, withTotals bool) (catalog.Statistics, error)
+	refresh func(ctx context.Context, withTotals bool) (catalog.Statistics, error) // catalog.SubscriberDeps.Refresh
 
 	// start sets these. They may be used once view is set.
 	meta      *metastore.Store
@@ -38,16 +40,17 @@ type leader struct {
 	topics    *catalog.Subscriber
 	logs      *partition.Assigned
 
-	// view is the one that logs have. Nobody hears of an assignment before that.
+	// view is the latest member.View whose assignments have been passed to logs. Clients are told the leaders from this
+	// view, so that none is sent here for a partition that logs does not have yet.
 	view atomic.Pointer[member.View]
-	// moved tells handOver of new assignments. It has capacity 1.
+	// moved wakes handOver when assignments have changed. It has capacity 1.
 	moved chan struct{}
 
-	mu        sync.Mutex // guards the rest, and is held while changes are applied
-	assigned  map[uuid.UUID]map[int32]partition.Assignment
-	releasing map[backend.Partition]uint32 // the terms of the assignments that are releasing
-	revoked   []backend.Partition          // taken away without a release, and not reported yet
-	callbacks []func(context.Context, []backend.Partition)
+	mu        sync.Mutex                                   // guards the fields below, and is held while changes are applied
+	assigned  map[uuid.UUID]map[int32]partition.Assignment // this gateway's assignments, by topic and partition
+	releasing map[backend.Partition]uint32                 // the terms of those that the controller has asked it to release
+	revoked   []backend.Partition                          // lost without a release; not passed to the callbacks yet
+	callbacks []func(context.Context, []backend.Partition) // those of scaleout.Roles.OnRelease
 }
 
 func newLeader(e *environment, m *member.Member, refresh func(context.Context, bool) (catalog.Statistics, error)) *leader {
@@ -59,6 +62,7 @@ func newLeader(e *environment, m *member.Member, refresh func(context.Context, b
 
 func (l *leader) started() bool { return l.view.Load() != nil }
 
+// currentView returns the view that clients are told about. Until the leader has started, that is the member's own.
 func (l *leader) currentView() *member.View {
 	if view := l.view.Load(); view != nil {
 		return view
@@ -66,14 +70,16 @@ func (l *leader) currentView() *member.View {
 	return l.member.View()
 }
 
-// start builds the parts on the cache of a member that has joined.
+// start builds the topics and the logs on the member's cache, and starts the background work. The member must have
+// joined.
 func (l *leader) start(ctx context.Context) error {
-	// Only the controller can confirm that a restarted server has kept this gateway's assignments.
+	// If Iggy has restarted, it may have lost the journal's record of this gateway's assignments. Only the controller
+	// can confirm that they still hold.
 	held := &lease.Connected{Held: l.member.Journal().Current, Prove: lease.UnlessSameRun(l.server, l.member.Confirm), Generation: l.server.Generation}
 	if err := l.assemble(held); err != nil {
 		return l.journalError(err)
 	}
-	// The controller may not have read the topics yet.
+	// Retry, because the controller may not have loaded the topics yet.
 	err := backoff.Policy{First: retryInterval}.Retry(ctx, func(err error) bool { return errors.Is(err, backend.ErrUnavailable) }, func() error {
 		if err := l.topics.RefreshTotals(ctx); err != nil {
 			return err
@@ -89,6 +95,7 @@ func (l *leader) start(ctx context.Context) error {
 	return nil
 }
 
+// assemble creates the parts that start needs, and fills them from the cache. It does no I/O.
 func (l *leader) assemble(held fence.Lease) (err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -105,7 +112,8 @@ func (l *leader) assemble(held fence.Lease) (err error) {
 	return l.applyLocked(nil)
 }
 
-// apply follows the changes of some keys in the cache, or of any if keys is nil. It does no I/O.
+// apply updates the topics and the assignments after the given keys have changed in the cache. If keys is nil, any key
+// may have changed. It does no I/O.
 func (l *leader) apply(keys []string) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -115,18 +123,21 @@ func (l *leader) apply(keys []string) error {
 	return l.applyLocked(keys)
 }
 
-// applyLocked works only on the topics that keys concern.
+// applyLocked is apply for a caller that holds mu. It works only on the topics that keys concern.
 func (l *leader) applyLocked(keys []string) error {
 	if slices.ContainsFunc(keys, func(key string) bool { return strings.HasPrefix(key, metastore.KeyMember) }) {
-		keys = nil
+		keys = nil // a change of a member can affect the assignments of every topic
 	}
 	view := l.member.View()
-	// The leaders show after the logs have their partitions, and before lookups see a new topic.
-	// If Load fails, handOver must not see a release that the logs do not know of.
+	// The assignments are updated within Load's callback, for two reasons. First, that gives the right order: logs gets
+	// its partitions, then view shows their leaders, and then lookups see a new topic. Second, if Load fails, nothing
+	// is updated, so handOver never sees a release that logs does not know of.
 	return l.topics.Load(keys, func(changed catalog.Changes) {
 		if keys == nil {
 			for topic := range l.assigned {
-				if changed[topic] == nil { // it may have gone before it had a description
+				// Load does not report a topic that was assigned and then deleted before it had a description. Add it
+				// to changed.
+				if changed[topic] == nil {
 					changed[topic] = nil
 				}
 			}
@@ -137,7 +148,7 @@ func (l *leader) applyLocked(keys []string) error {
 		if len(changed) > 0 {
 			l.logs.Set(changed, l.assigned)
 			select {
-			case l.moved <- struct{}{}: // handOver waits for mu
+			case l.moved <- struct{}{}: // handOver sees the changes once mu is released
 			default:
 			}
 		}
@@ -145,7 +156,7 @@ func (l *leader) applyLocked(keys []string) error {
 	})
 }
 
-// reassign replaces the assignments of a topic; mu is held.
+// reassign updates assigned, releasing and revoked for one topic from a view; mu is held.
 func (l *leader) reassign(topic uuid.UUID, view *member.View) {
 	own := map[int32]partition.Assignment{}
 	for index, a := range view.OwnOf(topic) {
@@ -175,9 +186,12 @@ func (l *leader) onRelease(release func(context.Context, []backend.Partition)) {
 	l.callbacks = append(l.callbacks, release)
 }
 
-// handOver releases the partitions that the controller asks for, until ctx ends.
+// handOver releases the partitions that the controller asks for, until ctx ends. A release has three steps: the
+// callbacks store their state, logs stops the partition, and the controller is told. Only the last step can fail, and
+// is then repeated.
 func (l *leader) handOver(ctx context.Context) {
-	stopped := map[backend.Partition]uint32{} // by term, while the controller may not know
+	// stopped has the partitions for which the first two steps are done, each with the term of that assignment.
+	stopped := map[backend.Partition]uint32{}
 	var again <-chan time.Time
 	for {
 		select {
@@ -205,8 +219,8 @@ func (l *leader) handOver(ctx context.Context) {
 	}
 }
 
-// outgoing returns the terms of the partitions to release. It also takes the revoked ones, except
-// for those of deleted topics.
+// outgoing returns the partitions to release, with their terms. It also returns and clears the list of revoked
+// partitions, without those of deleted topics.
 func (l *leader) outgoing() (releasing map[backend.Partition]uint32, revoked []backend.Partition) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

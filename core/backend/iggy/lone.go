@@ -22,13 +22,14 @@ import (
 // errLeaseLost is what Options.OnLost receives.
 var errLeaseLost = errors.New("iggy.internal_stream: the lease is lost: it has expired, another gateway has taken the stream over, or its topics are missing or unreadable; if two gateways run, stop one or give each its own stream")
 
-// lone is the life of a store that is the only active gateway. It holds the journal, and leads all
-// partitions for as long.
+// lone is the mode of a store that is the only active gateway, with or without standbys. It leads all partitions for as
+// long as it holds the journal.
 type lone struct {
 	*environment
 	journal metastore.Journal // nil until open has acquired it
 }
 
+// open implements mode. It acquires the journal, for which a standby waits without limit, and loads the topics.
 func (l *lone) open(ctx context.Context) (p parts, err error) {
 	if l.journal, err = l.opts.openJournal(ctx, l.guard.Protect(l.server), l.journalOptions()); err != nil {
 		return p, fmt.Errorf("iggy.internal_stream: %w", err)
@@ -51,8 +52,11 @@ func (l *lone) open(ctx context.Context) (p parts, err error) {
 	return p, nil
 }
 
-// beginTerm removes what several active gateways have left. It then stores the number of this
-// owner, if it or a predecessor uses writer epochs. Otherwise it returns fence.NoTerm.
+// beginTerm returns the term from which this gateway takes its writer epochs; see package fence. It first removes what
+// an earlier deployment with several active gateways has left in the journal.
+//
+// If this gateway has a timed lease, or any earlier owner has had a term, it stores the next term number. Otherwise no
+// write needs a fence, and it returns fence.NoTerm.
 func (l *lone) beginTerm(ctx context.Context, meta *metastore.Store, clusterID string) (*fence.Term, error) {
 	if err := control.Retire(ctx, l.journal, l.log); err != nil {
 		return nil, err
@@ -66,8 +70,8 @@ func (l *lone) beginTerm(ctx context.Context, meta *metastore.Store, clusterID s
 	})
 }
 
-// load builds the catalog and the logs, and reads the topics. It begins a new leader epoch if the
-// journal was used before.
+// load builds the catalog and the logs, sets them in p, and reads the topics. If an earlier gateway has used the
+// journal, it begins a new leader epoch.
 func (l *lone) load(ctx context.Context, p *parts, term *fence.Term, usedBefore bool) error {
 	var newEpoch func(context.Context) (fence.Epoch, error)
 	if term.Fences() {
@@ -101,8 +105,9 @@ func (l *lone) failure() error {
 	return nil
 }
 
-// ready fails while a timed lease cannot be renewed, because every send and poll is refused then. Only
-// a gateway with standbys gives such a lease up. A server that is down is left to Store.Healthy.
+// ready implements mode. It fails while a timed lease has run out and cannot be renewed, because every send and poll is
+// refused then. Only a gateway with standbys gives such a lease up; one without keeps trying, and is unready meanwhile.
+// If the server is down, Store.Healthy reports that instead.
 func (l *lone) ready() error {
 	if !l.acquiredJournal() || l.timedLease() == 0 || !l.server.Up() {
 		return nil
@@ -130,7 +135,7 @@ func (l *lone) close() error {
 	return l.journal.Close()
 }
 
-// There is no other gateway to wait for, or to give partitions to.
+// The remaining methods of mode do nothing, because there is no other gateway to wait for, or to give partitions to.
 
 func (*lone) Sync(context.Context) error                                  { return nil }
 func (*lone) reassign(context.Context, map[backend.Partition]int32) error { return nil }
@@ -140,7 +145,8 @@ func (*lone) unassign(context.Context, []backend.Partition) ([]backend.Partition
 }
 func (*lone) handOver() {}
 
-// logsWithEpochs gives new topics their leader epoch along with their partitions.
+// logsWithEpochs is the catalog.Partitions of a lone store. It gives each new topic its leader epoch before the logs
+// get its partitions.
 type logsWithEpochs struct {
 	*partition.Logs
 	epochs *epochs.Topics

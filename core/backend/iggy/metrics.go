@@ -88,12 +88,13 @@ func (topicCollector) Describe(descs chan<- *prometheus.Desc) {
 
 func (c topicCollector) Collect(metrics chan<- prometheus.Metric) {
 	for t := range c.logs.Topics() {
-		var records, hidden float64 // hidden counts messages
+		var records, hidden float64 // the hidden records, and about how many Iggy messages hold them
 		for _, p := range t.Partitions {
 			n := float64(p.Hidden())
 			records, hidden = records+n, hidden+n/p.OffsetsPerMessage()
 		}
-		// Offset gaps count as hidden, and the totals may be a little older or newer.
+		// The estimate can exceed what the topic stores, because offset gaps count as hidden, and the totals may be a
+		// little older or newer. So it is capped at the topic's messages, and the records are scaled down with it.
 		messages, bytes := t.Totals()
 		if stored := min(hidden, float64(messages)); stored > 0 {
 			metrics <- prometheus.MustNewConstMetric(hiddenRecords, prometheus.GaugeValue, math.Round(records*stored/hidden), t.Info.Name)
@@ -109,6 +110,7 @@ func (c topicCollector) Collect(metrics chan<- prometheus.Metric) {
 	}
 }
 
+// collectCleanup reports a topic's trouble with compaction and with the deletion of segments.
 func collectCleanup(metrics chan<- prometheus.Metric, t *partition.Topic) {
 	now, overruns, behind := time.Now(), 0.0, map[string]float64{}
 	for _, p := range t.Partitions {
@@ -126,7 +128,8 @@ func collectCleanup(metrics chan<- prometheus.Metric, t *partition.Topic) {
 	if overruns > 0 {
 		metrics <- prometheus.MustNewConstMetric(overrun, prometheus.GaugeValue, overruns, t.Info.Name)
 	}
-	if config := t.Info.Config; config.Compact && !config.Rewrite && t.Limits().Bytes >= 0 { // also 0, so that the first increase shows
+	// The counter is reported even while it is 0, so that a query sees its first increase.
+	if config := t.Info.Config; config.Compact && !config.Rewrite && t.Limits().Bytes >= 0 {
 		metrics <- prometheus.MustNewConstMetric(evictedKeys, prometheus.CounterValue, float64(t.EvictedKeys()), t.Info.Name)
 	}
 }

@@ -19,15 +19,18 @@ import (
 	"github.com/iggykafka/gateway/internal/scaleout/peer"
 )
 
-// This file implements mirror topics: read-only copies of another cluster's topics, with the same
-// offsets.
+// This file implements mirror topics: read-only copies of another cluster's topics, with the same offsets. A mirror's
+// records are "imported" from its source. A "promotion" turns it into an ordinary topic, and nothing from the source
+// may be stored after that has returned.
 //
-// A promotion has two steps. The holder of the journal first removes the topic's source. Copied
-// commits and partitions go through that gateway too, so a lock fences them. Then the leader of
-// each partition stops imports (see package partition). A leader does that by itself before it
-// serves the promoted topic, but one that has not seen the change yet would go on importing. The
-// promotion therefore returns only when each partition's leader has confirmed it. A frozen leader
-// confirms nothing: its successor does, and has by then fenced its late writes.
+// A promotion has two steps:
+//
+//  1. The holder of the journal removes the source from the topic's configs. Offset commits and new partitions that are
+//     copied from the source go through that gateway too, so a lock, mirrors.promoting, keeps them out.
+//  2. The leader of each partition stops imports; see package partition. A leader does that by itself once it sees the
+//     new configs, but one that has not seen them yet would go on importing. So the promotion returns only when each
+//     partition's leader has confirmed it; see settle. A frozen leader confirms nothing. Its successor does, and has by
+//     then fenced the frozen one's late writes.
 
 var (
 	_ backend.Mirrors = (*Store)(nil)
@@ -37,8 +40,8 @@ var (
 // mirrors is the part of a Store that concerns mirror topics.
 type mirrors struct {
 	store *Store
-	// promoting is held whole while a topic's configs change, and in part by the changes that must
-	// not outlast a promotion.
+	// promoting is a read-write lock whose wait can be canceled. A change of a topic's configs, which may be a
+	// promotion, takes the whole weight. A change that is copied from a source takes a weight of 1.
 	promoting *semaphore.Weighted
 }
 
@@ -64,8 +67,9 @@ func (m mirrors) RaiseEpoch(ctx context.Context, id backend.Partition, source st
 	return p.RaiseEpoch(ctx, source, sourceEpoch)
 }
 
-// upToDate is Store.partition, except that a mirror first learns of a promotion that another gateway
-// may have shown already. Whoever has seen one asks for the end of epoch 0, and relies on the response.
+// upToDate is like Store.partition, but for a mirror, it first waits until this gateway has the latest configs. Another
+// gateway may already have shown the topic as promoted. A client that has seen that asks for the end of leader epoch 0,
+// and relies on the response, so this gateway must not answer as if the topic were still a mirror.
 func (m mirrors) upToDate(ctx context.Context, id backend.Partition) (*partition.Partition, error) {
 	p, err := m.store.partition(ctx, id)
 	if err != nil || p.CheckWritable() == nil {
@@ -82,7 +86,8 @@ func (m mirrors) WhileMirror(ctx context.Context, topic uuid.UUID, source string
 	return m.whileMirrors(ctx, map[uuid.UUID]string{topic: source}, change)
 }
 
-// whileMirrors is WhileMirror for any number of topics, each with its source.
+// whileMirrors runs change if each of the topics is still a mirror of the given source, and keeps promotions out until
+// change returns. Otherwise it returns backend.ErrNotMirror.
 func (m mirrors) whileMirrors(ctx context.Context, sources map[uuid.UUID]string, change func() error) error {
 	if len(sources) == 0 {
 		return change()
@@ -103,7 +108,7 @@ func (m mirrors) whileMirrors(ctx context.Context, sources map[uuid.UUID]string,
 	return change()
 }
 
-// sourcesOf returns the sources of the commits that are copied from one, by topic.
+// sourcesOf returns, by topic, the source of those commits that are copied from a mirror's source.
 func sourcesOf(commits []backend.Commit) (sources map[uuid.UUID]string) {
 	for _, c := range commits {
 		if c.MirrorSource == "" {
@@ -117,7 +122,7 @@ func sourcesOf(commits []backend.Commit) (sources map[uuid.UUID]string) {
 	return sources
 }
 
-// alterTopic changes a topic's configs, and completes a promotion.
+// alterTopic changes a topic's configs. If that promotes a mirror, it also takes the promotion's second step.
 func (m mirrors) alterTopic(ctx context.Context, id uuid.UUID, change func(map[string]string) (map[string]string, error)) error {
 	var before, after backend.Topic
 	err := m.store.changeTopics(ctx, func(c *catalog.Catalog) (err error) {
@@ -134,7 +139,8 @@ func (m mirrors) alterTopic(ctx context.Context, id uuid.UUID, change func(map[s
 		after, err = c.TopicByID(ctx, id)
 		return err
 	})
-	// A promotion that is repeated after an error changes nothing, and its second step is still due.
+	// A promotion may have failed after its first step. Its retry then changes no config, but must still take the
+	// second step. So any request that changes nothing in a batch topic, which every mirror is, counts as such a retry.
 	repeated := after.Config.BatchFormat && maps.Equal(before.Overrides, after.Overrides)
 	if err != nil || after.Config.MirrorSource != "" || before.Config.MirrorSource == "" && !repeated {
 		return err
@@ -145,15 +151,15 @@ func (m mirrors) alterTopic(ctx context.Context, id uuid.UUID, change func(map[s
 	return nil
 }
 
-// announce gives the new partitions of a mirror their leader epochs before clients ask for them.
-// After an error, their first use does it.
+// announce settles a mirror that has new partitions, which gives those their leader epochs before clients ask for them.
+// It does nothing for other topics. After an error, a partition's first use has the same effect.
 func (m mirrors) announce(ctx context.Context, id uuid.UUID) {
 	if t, err := m.store.TopicByID(ctx, id); err == nil && t.Config.MirrorSource != "" {
 		_ = m.settle(ctx, t)
 	}
 }
 
-// settleCall is partition.Logs.Settle on the leader of some partitions.
+// settleCall runs partition.Logs.Settle on the gateway that leads the request's partitions.
 const settleCall peer.Method[settleRequest, peer.Empty] = "iggy.SettleMirror"
 
 type settleRequest struct {
@@ -161,8 +167,8 @@ type settleRequest struct {
 	Mirrored   bool
 }
 
-// settle returns when the leader of each partition knows whether the topic is a mirror, and has
-// acted on it.
+// settle returns when the leader of each of the topic's partitions has seen whether the topic is a mirror, and has
+// begun or stopped imports accordingly.
 func (m mirrors) settle(ctx context.Context, t backend.Topic) error {
 	s, mirrored := m.store, t.Config.MirrorSource != ""
 	partitions := make([]backend.Partition, t.Partitions)

@@ -16,15 +16,17 @@ import (
 	"github.com/iggykafka/gateway/internal/util/network"
 )
 
-// Module provides the Iggy backend, as it is and as a backend.Backend. It asks for Config, *topicconfig.Catalog and
-// *zap.Logger; it connects when the graph starts and lets go when the graph stops.
-// Metrics are registered where a prometheus.Registerer is provided. When another
-// gateway takes the internal stream over, it ends the program with exit code 1.
-// Options may be provided to set what Config does not.
+// Module provides the Iggy backend, both as a *Store and as a backend.Backend. It needs a Config, a
+// *topicconfig.Catalog and a *zap.Logger. Options may be provided to set what Config does not, and a
+// prometheus.Registerer to get the metrics.
+//
+// The store connects when the fx application starts, and closes when that stops. If another gateway takes the internal
+// stream over, the module ends the program with exit code 1.
 var Module = fx.Module("iggy", fx.Provide(Provide, BackendOf))
 
-// BackendOf returns the backend for a store. Among several active gateways, it sends the calls that
-// the store refuses to the gateway that serves them, and serves theirs. Call it once, before Start.
+// BackendOf returns the backend for a store. Among several active gateways, that is a wrapper. It forwards the calls
+// that the store refuses to the gateway that can serve them, and serves the calls that other gateways forward. Call it
+// once, before Start.
 func BackendOf(s *Store) backend.Backend {
 	r := s.Roles()
 	if r == nil {
@@ -34,7 +36,7 @@ func BackendOf(s *Store) backend.Backend {
 	return routed.New(s, r, s.opts.ScaleOut.Peers, 2*s.cfg.RequestTimeout)
 }
 
-// Params is what the module asks for.
+// Params are the dependencies of Provide.
 type Params struct {
 	fx.In
 	Lifecycle  fx.Lifecycle
@@ -67,6 +69,7 @@ func Provide(p Params) *Store {
 		opts.OnLost = func(error) { _ = p.Shutdowner.Shutdown(fx.ExitCode(1)) }
 	}
 	s := New(p.Config, p.Catalog, opts)
+	// Stop hooks run in reverse order, so this one runs after Close.
 	p.Lifecycle.Append(fx.StopHook(func(ctx context.Context) { leaderepoch.Outlast(ctx, highestEpoch(s), s.opts.Now()) }))
 	p.Lifecycle.Append(fx.StartStopHook(s.Start, s.Close))
 	p.Lifecycle.Append(fx.StartHook(func() { leaderepoch.WarnIfAhead(opts.Log, highestEpoch(s), s.opts.Now()) }))
@@ -75,7 +78,7 @@ func Provide(p Params) *Store {
 
 // highestEpoch returns the highest leader epoch that clients may have seen.
 func highestEpoch(s *Store) int32 {
-	if s.meta == nil { // it has not started
+	if s.meta == nil { // the store has not started
 		return 0
 	}
 	highest, _ := epochs.Stored(s.meta) // the start has checked it

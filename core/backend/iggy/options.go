@@ -17,27 +17,24 @@ import (
 	"github.com/iggykafka/gateway/internal/util/network"
 )
 
-// Resolver gives the effective values for a topic's config overrides;
-// *topicconfig.Catalog is one.
+// Resolver returns the effective config for a topic's config overrides. *topicconfig.Catalog implements it.
 type Resolver interface {
 	Resolve(overrides map[string]string) topicconfig.Config
 }
 
-// Options are what the store needs besides its configuration. The zero value is
-// good: every field says what zero means.
+// Options are what the store needs besides its configuration. All fields are optional.
 type Options struct {
-	// Log gets one line per event that an operator can act on; nil drops them.
+	// Log gets one line for each event that an operator can act on. Nil means no logging.
 	Log *zap.Logger
-	// Metrics takes the store's metrics; nil keeps them from everybody.
+	// Metrics is where the store registers its metrics. Nil means that it registers none.
 	Metrics prometheus.Registerer
 	// Now is the clock of append times; nil means time.Now.
 	Now func() time.Time
 	// ProducerExpiration is how long the state of an idle producer is kept; 0 means
 	// 24h.
 	ProducerExpiration time.Duration
-	// OnLost is called once when another gateway owns the internal stream, or it
-	// cannot be used any more: the store serves nothing then, and the program should
-	// end. Nil does nothing.
+	// OnLost is called once if another gateway takes the internal stream over, or the stream cannot be used any more.
+	// The store serves nothing then, and the program should end. It may be nil.
 	OnLost func(error)
 	// Shared has further settings to compare with other gateways; nil means none.
 	Shared *SharedSettings
@@ -52,7 +49,7 @@ type Options struct {
 
 	// The rest is for tests.
 
-	// network replaces the operating system's.
+	// network replaces the operating system's network.
 	network network.Network
 	// skipChecks omits the checks of the server after the start.
 	skipChecks bool
@@ -62,15 +59,16 @@ type Options struct {
 	keepBytes int64
 	// checkpointInterval is the time between two checkpoints of log end offsets.
 	checkpointInterval time.Duration
-	// commitTimeout is how long an offset commit waits for a server that does not respond.
-	// A member's heartbeats use the same connection, and wait behind the commit.
+	// commitTimeout is how long an offset commit waits for a server that does not respond. It is short because a group
+	// member's heartbeats use the same connection as its commits, and wait behind them.
 	commitTimeout time.Duration
 	// maxJournalBytes replaces metastore.DefaultMaxBytes.
 	maxJournalBytes int64
 	// journalPatience is journal.Options.Patience.
 	journalPatience time.Duration
-	dial            func(context.Context, Config, Options) (driver.Driver, error)
-	openJournal     func(context.Context, driver.Storage, journal.Options) (metastore.Journal, error)
+	// dial and openJournal replace the functions of those names.
+	dial        func(context.Context, Config, Options) (driver.Driver, error)
+	openJournal func(context.Context, driver.Storage, journal.Options) (metastore.Journal, error)
 }
 
 func (o Options) withDefaults() Options {

@@ -8,8 +8,8 @@ import (
 	"github.com/iggykafka/gateway/internal/health/problem"
 )
 
-// reporter is the part of a Store that says which partitions cannot take or serve records. A server
-// that is unreachable is left to Healthy, because that is normal during a failover.
+// reporter is the part of a Store that tells the gateway's health checks which partitions cannot take or serve records.
+// It does not report an unreachable server, which is normal during a failover. Store.Healthy reports that.
 type reporter struct{ of *Store }
 
 var (
@@ -57,10 +57,12 @@ func (r reporter) KnownTopics() (topics []backend.Topic) {
 	return topics
 }
 
-// outageResends is more than an outage of the server causes, because each needs a poll that succeeds.
+// outageResends is the most resends in a row that an outage of the server can explain. Each resend follows a poll that
+// has succeeded, so more of them mean that the server responds to polls, and only writes fail.
 const outageResends = 4
 
-// ProbeWrite implements problem.Prober. Iggy has no send that leaves nothing behind.
+// ProbeWrite implements problem.Prober. It cannot try a write, because every send to Iggy leaves a message behind. So
+// it reports how the partition's last sends have gone.
 func (r reporter) ProbeWrite(ctx context.Context, id backend.Partition) error {
 	p, err := r.of.partition(ctx, id)
 	switch {

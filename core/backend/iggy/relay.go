@@ -13,7 +13,11 @@ import (
 	"github.com/iggykafka/gateway/internal/util/backoff"
 )
 
-// contactVersion covers the stored contact and the relay's handshake. A standby ignores any other.
+// A standby can relay its clients' connections to the active gateway. To do that, it needs the active gateway's
+// "contact", which has the relay's address and secret (relay.Relay.Contact). This file passes the contact through the
+// journal. The stored value is a version byte, the ID of the holder that wrote it, and the contact.
+
+// contactVersion is the version of the stored contact, and of the relay's handshake. A standby ignores other versions.
 const contactVersion = 1
 
 // contactHeader returns what precedes a holder's contact in the journal.
@@ -26,8 +30,8 @@ func publishContact(ctx context.Context, e *environment, meta *metastore.Store) 
 	_ = retries.Retry(ctx, func(error) bool { return true }, func() error { return meta.CommitInTime(ctx, change) })
 }
 
-// activeContact returns what the journal's holder has published, or nil. The value may be an earlier
-// holder's, since a gateway without a relay leaves it alone.
+// activeContact returns the contact of the journal's present holder, or nil. known is false until the follower has read
+// the journal. A holder without a relay leaves its predecessor's value in the journal, so the holder's ID is checked.
 func activeContact(f *journal.Follower) (contact []byte, known bool) {
 	stored, at := f.Scan(metastore.KeyRelay)
 	holder, _, _ := f.Holder()

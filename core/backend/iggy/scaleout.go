@@ -35,7 +35,7 @@ var _ scaleout.Remote = (*Store)(nil)
 // Reachable reports whether the store serves requests, and Iggy responds.
 func (s *Store) Reachable() bool { return s.serving() == nil && s.server.Up() }
 
-// FailsOver reports whether there may be standbys or other active gateways.
+// FailsOver reports whether another gateway may take over from this one: a standby, or another active gateway.
 func (s *Store) FailsOver() bool { return s.cfg.Standby }
 
 // Reassign implements backend.Reassigner. The only active gateway leads all partitions already.
@@ -54,9 +54,9 @@ func (s *Store) Unassign(ctx context.Context, partitions []backend.Partition) ([
 	return s.mode.unassign(ctx, partitions)
 }
 
-// The calls between stores. Packages member and control have their own.
+// These are the calls between the stores of several active gateways. Package protocol has those of the controller.
 const (
-	// refreshCall is catalog.Catalog.ForSubscriber on the controller.
+	// refreshCall runs catalog.Catalog.ForSubscriber on the controller.
 	refreshCall peer.Method[refreshRequest, catalog.Statistics] = "iggy.RefreshTopics"
 	// drainCall returns when a leader has no send in flight to a topic that is being deleted.
 	drainCall peer.Method[uuid.UUID, peer.Empty] = "iggy.DrainTopic"
@@ -64,10 +64,11 @@ const (
 
 type refreshRequest struct{ WithTotals bool }
 
-// retryInterval is the pause before a gateway calls a controller again that was not there.
+// retryInterval is the pause before a failed call to the controller is tried again.
 const retryInterval = 50 * time.Millisecond
 
-// unavailable returns the error of a call that has changed nothing, whatever became of it.
+// unavailable turns any error into backend.ErrUnavailable, which tells the client that nothing has changed. It is for
+// steps that change nothing that the client asked for, even if their outcome is unknown.
 func unavailable(err error) error {
 	if err == nil {
 		return nil

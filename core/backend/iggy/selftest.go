@@ -26,8 +26,8 @@ type SelfTestResult struct {
 // SelfTest checks what the gateway assumes of the server of a configuration. It writes a few
 // MiB to a scratch stream, and touches no other data. A gateway may be running meanwhile.
 //
-// The last result is the removal of that stream, which also takes place after ctx has ended.
-// An error means that not all checks have run, and comes with the results so far.
+// The last result is that of removing the scratch stream, which is done even if ctx has ended. An error means that not
+// all checks have run, and comes with the results so far.
 func SelfTest(ctx context.Context, cfg Config, log *zap.Logger) ([]SelfTestResult, error) {
 	opts := Options{Log: log}
 	var script *transcript.Transcript

@@ -15,17 +15,21 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/catalog"
 )
 
-// SharedSettings are what a gateway compares with the others of its internal stream, besides
-// Config.Stream, the topic map and Config.SoleWriter. A program that starts a new store after the
-// loss of a lease passes the same pointer, so that it is not refused as a newcomer would be.
+// SharedSettings are further settings on which the gateways of one internal stream should agree. A store always
+// compares Config.Stream, the topic map and Config.SoleWriter.
+//
+// SharedSettings also remembers that its gateway has passed the comparison. A program that starts a new store after the
+// loss of a lease should therefore pass the same pointer. The gateway is then not refused because of another gateway
+// that has started with different settings since.
 type SharedSettings struct {
-	// Values are by configuration key. They are stored in Iggy, and logged.
+	// Values has the settings by configuration key. They are stored in Iggy and logged, so they must not be secret.
 	Values map[string]string
 
 	admitted atomic.Bool
 }
 
-// newGate returns the gate for a configuration. shared may be nil.
+// newGate returns the agreement.Gate that compares this gateway's settings with those in the journal. shared may be
+// nil.
 func newGate(cfg Config, names catalog.Names, shared *SharedSettings, log *zap.Logger) *agreement.Gate {
 	if shared == nil {
 		shared = new(SharedSettings)

@@ -16,6 +16,9 @@ import (
 	"github.com/iggykafka/gateway/internal/util/metric"
 )
 
+// This file has what a store needs in order to take turns with other gateways: which lease its writes check, and what
+// it reports while Start waits as a standby. Package lease has the rules.
+
 // The default and the limits of iggy.lease_time.
 const (
 	defaultLeaseTime = 10 * time.Second
@@ -28,8 +31,10 @@ var ErrWithdrawn = errors.New("the gateway was stopped before it became active")
 
 func (c Config) leaseTime() time.Duration { return cmp.Or(c.LeaseTime, defaultLeaseTime) }
 
-// timedLease returns the lease time if writes can arrive late and have to be fenced: beside
-// standbys, in a cluster, and with Iggy 0.10. Otherwise it returns 0.
+// timedLease returns the duration of the journal's lease, or 0 if the gateway needs no lease that runs out.
+//
+// It needs one if a write can arrive late, after its writer has given up on it, so that writes have to be fenced. That
+// is so with standbys, and on servers where a poll can miss an earlier send: a cluster, and Iggy 0.10.
 func (e *environment) timedLease() time.Duration {
 	if e.cfg.Standby || e.server.Capabilities().Unordered() {
 		return e.cfg.leaseTime()
@@ -37,47 +42,55 @@ func (e *environment) timedLease() time.Duration {
 	return 0
 }
 
-// holderLease returns the lease for everything but the journal, which the gateway holds.
+// holderLease returns the lease that the holder of the journal checks around its requests for topics and partitions.
+// The journal checks its own writes itself.
 func (e *environment) holderLease(meta *metastore.Store) fence.Lease {
 	if e.timedLease() == 0 {
 		return fence.Unfenced{}
 	}
 	held := journalLease(meta, e.server.Generation)
-	if !e.server.Capabilities().Unordered() { // one node does not speak for a cluster
+	// If a single server has the same run ID as before, it has lost nothing, and no write is needed. In a cluster, one
+	// node's run ID says nothing about the other nodes.
+	if !e.server.Capabilities().Unordered() {
 		held.Prove = lease.UnlessSameRun(e.server, held.Prove)
 	}
 	return held
 }
 
+// journalLease returns the journal's lease, which has to be proved after each new connection to Iggy. The proof is a
+// commit that changes nothing: it succeeds only if this gateway still holds the journal.
 func journalLease(meta *metastore.Store, generation func() uint64) *lease.Connected {
 	return &lease.Connected{Held: meta.Current, Generation: generation, Prove: func(ctx context.Context) error {
 		return meta.CommitInTime(ctx, journal.Change{Key: metastore.KeyProbe})
 	}}
 }
 
-// Withdraw makes Start return ErrWithdrawn, unless it has already succeeded. It lets a
-// standby, whose Start waits without limit, shut down gracefully. It also ends Roles.Announce.
+// Withdraw makes Start return ErrWithdrawn, unless Start has already succeeded. It lets a standby, whose Start waits
+// without limit, shut down gracefully. It also ends a call of Roles.Announce.
 func (s *Store) Withdraw() { s.withdraw() }
 
-// LeaseLost reports whether the store had the lease and has lost it. It serves nothing then.
-// With Config.Standby, the program can close it and start a new store, which stands by.
+// LeaseLost reports whether the store had the lease and has lost it. It serves nothing then. With Config.Standby, the
+// program can close the store and start a new one, which becomes a standby.
 func (s *Store) LeaseLost() bool { return s.leaseLost() }
 
-// InheritLeases spares a store the wait for the leases of an earlier one in the same process. Call it
-// before next starts. It does nothing unless the earlier store is closed.
+// InheritLeases tells the store next that it replaces the store earlier in the same process. next then need not wait
+// for the leases of earlier, and of its predecessors, to run out. Call it before next starts. It does nothing unless
+// earlier is closed.
 func InheritLeases(next, earlier *Store) {
 	if earlier.state.Load() != stateClosed {
 		return
 	}
 	next.former = earlier.former
-	if earlier.connected { // an outage must not push the others out
+	// A store that never connected has no lease. During an outage, many such stores would push the IDs that matter out
+	// of the short list.
+	if earlier.connected {
 		next.former = next.former.With(earlier.id)
 	}
 }
 
-// Following reports whether the store is a standby that keeps up with the journal. It stays
-// true during a takeover, until the store serves requests. It is false for one of several active
-// gateways that keeps failing to join the controller.
+// Following reports whether the store is a standby that keeps up with the journal, and so could take over. It stays
+// true during a takeover, until the store serves requests. It is false for one of several active gateways that keeps
+// failing to join the controller.
 func (s *Store) Following() bool {
 	if !s.cfg.Standby || s.state.Load() != stateNew || s.mode.excluded() != nil {
 		return false
@@ -86,7 +99,7 @@ func (s *Store) Following() bool {
 	return following && s.opts.relay.Settled() || (s.mode.acquiredJournal() || s.lost.Load() != nil) && !s.LeaseLost()
 }
 
-// notStarted explains why Start has not returned yet.
+// notStarted returns an error that explains why Start has not returned yet.
 func (s *Store) notStarted() error {
 	owner, following := s.follower.Owner(s.cfg.leaseTime())
 	if !following || s.lost.Load() != nil {

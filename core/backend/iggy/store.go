@@ -20,37 +20,41 @@ import (
 	"github.com/iggykafka/gateway/internal/util/backoff"
 )
 
-// Store is the backend.
+// Store is the Iggy backend. It is safe for concurrent use. It serves requests from the return of Start until Close, or
+// until it loses its lease.
 type Store struct {
 	*environment
 	mode mode
-	// Start sets the parts. They may be used once state is not stateNew.
+	// Start sets the parts. They may be used once state has left stateNew.
 	parts
+	// These implement optional capabilities of a backend.
 	mirrors
 	conditionalAppender
 	reporter
 
-	state     atomic.Int32
+	state     atomic.Int32 // stateNew, stateUp or stateClosed
 	closeOnce sync.Once
 }
 
 // mode is what differs between the only active gateway (*lone) and one of several (*gateway).
 type mode interface {
-	// open waits for a lease, and builds the parts under it. It sets environment.lost.
+	// open waits for a lease, and then builds the parts. It sets environment.lost.
 	open(context.Context) (parts, error)
-	// failure returns why an open gateway may not serve any more, or nil. It is cheap.
+	// failure returns why an open gateway has stopped serving for good, or nil. Every request calls it, so it must be
+	// cheap.
 	failure() error
-	// ready returns why an open gateway is of no use to clients for now, or nil.
+	// ready returns why an open gateway cannot serve clients at the moment, or nil.
 	ready() error
 	// excluded returns why the other gateways do not let this one join, or nil.
 	excluded() error
 	// Sync returns when the parts show every change that the journal had at the time of the call.
 	Sync(context.Context) error
+	// reassign and unassign are Store.Reassign and Store.Unassign.
 	reassign(ctx context.Context, leaders map[backend.Partition]int32) error
 	unassign(ctx context.Context, partitions []backend.Partition) ([]backend.Partition, error)
 	// acquiredJournal reports whether the gateway has ever had the journal's lease.
 	acquiredJournal() bool
-	// holdsJournal reports whether the journal's lease is still the gateway's to release.
+	// holdsJournal reports whether the gateway still has the journal's lease, so that close should release it.
 	holdsJournal() bool
 	// handOver moves the partitions to other gateways, before close.
 	handOver()
@@ -58,7 +62,7 @@ type mode interface {
 	close() error
 }
 
-// parts are what serves requests. Among several gateways, they are built on the member's cache.
+// parts are the components that serve requests. Among several gateways, they read from the member's cache.
 type parts struct {
 	meta      *metastore.Store
 	clusterID string
@@ -87,10 +91,12 @@ func New(cfg Config, configs Resolver, opts Options) *Store {
 	return s
 }
 
-// Start connects, takes ownership of the internal stream and reads the topics. Its error is
-// one line that names the cause and the remedy. With Config.Standby it waits, without limit,
-// until the active gateway has stopped or failed. With Options.ScaleOut it waits until the gateway
-// is a member, which takes a holder of the internal stream that has that option too.
+// Start connects, takes ownership of the internal stream and reads the topics. Its error is one line that names the
+// cause and the remedy.
+//
+// With Config.Standby, it waits without limit until the active gateway has stopped or failed. With Options.ScaleOut, it
+// waits only until the gateway has joined the controller. The controller is the gateway that owns the internal stream,
+// and must have that option too.
 func (s *Store) Start(ctx context.Context) error {
 	if err := s.cfg.Validate(); err != nil {
 		return err
@@ -129,6 +135,8 @@ func (s *Store) Start(ctx context.Context) error {
 	return nil
 }
 
+// open connects, waits for a lease, and builds the parts. While it waits, a standby relays its clients' connections to
+// the active gateway.
 func (s *Store) open(ctx context.Context) (err error) {
 	if s.names, err = s.cfg.names(); err != nil {
 		return err
@@ -146,7 +154,8 @@ func (s *Store) open(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
-	// The lease has just been written, so the journal shows the server's time. Cleanup waits until this succeeds.
+	// The gateway has just written its lease, and the journal's last write shows the server's time. An error is not
+	// fatal: compaction and retention wait until a later attempt succeeds.
 	_ = retry(ctx, func() error { return s.clock.Sync(ctx) })
 	return s.registerMetrics()
 }
@@ -186,9 +195,11 @@ func (s *Store) Close() error {
 		}
 		disconnect := sync.OnceFunc(s.server.Close)
 		defer disconnect()
-		// A controller that has given up still releases the journal.
+		// After the loss of the lease, no response from Iggy counts any more. Disconnecting first ends the writes in
+		// flight, which would otherwise delay the stop. But a controller that has given up for another reason still
+		// holds the journal, and needs its connections to release it.
 		if s.LeaseLost() && !s.mode.holdsJournal() {
-			disconnect() // No response counts any more, and a write in flight would wait for its own.
+			disconnect()
 		}
 		s.tasks.Stop()
 		ctx, cancel := context.WithTimeout(context.Background(), s.cfg.RequestTimeout)
@@ -196,7 +207,7 @@ func (s *Store) Close() error {
 		s.logs.Checkpoint(ctx)
 		err = s.mode.close()
 		if s.LeaseLost() {
-			err = nil // it has been reported
+			err = nil // the loss has been reported, and explains any error
 		}
 	})
 	if err != nil {
@@ -213,7 +224,8 @@ func (s *Store) serving() error {
 	return nil
 }
 
-// leading is serving for the calls whose result a successor would outdate.
+// leading is like serving, but also confirms the lease, for which it may wait. It is for calls whose result would be
+// out of date if another gateway had taken over.
 func (s *Store) leading(ctx context.Context) error {
 	if s.serving() != nil || s.cfg.Standby && s.meta.Current(ctx) != nil {
 		return backend.ErrUnavailable
@@ -221,7 +233,8 @@ func (s *Store) leading(ctx context.Context) error {
 	return nil
 }
 
-// owning is leading for the calls that only the holder of the journal serves.
+// owning is like leading, for calls that only the holder of the journal serves. On other gateways it returns
+// backend.ErrNotController.
 func (s *Store) owning(ctx context.Context) (*owner, error) {
 	if err := s.leading(ctx); err != nil {
 		return nil, err
@@ -232,24 +245,26 @@ func (s *Store) owning(ctx context.Context) (*owner, error) {
 	return nil, backend.ErrNotController
 }
 
-// changeTopics makes a change in the owner's catalog, and returns when this gateway shows it.
+// changeTopics makes a change in the catalog of the journal's holder, which must be this gateway. Among several
+// gateways, lookups read the member's cache, so it then waits until that shows the change.
 func (s *Store) changeTopics(ctx context.Context, change func(*catalog.Catalog) error) error {
 	o, err := s.owning(ctx)
 	if err != nil {
 		return err
 	}
 	err = change(o.catalog)
-	_ = s.mode.Sync(ctx) // the change is made, and shows a little later
+	_ = s.mode.Sync(ctx) // after an error, the change stands, and shows a little later
 	return err
 }
 
-// watchLease reports the loss of the lease. Close still has to release everything.
+// watchLease waits for the loss of the lease, and then calls Options.OnLost. It releases nothing, so the program still
+// has to call Close.
 func (s *Store) watchLease(ctx context.Context) {
 	if await(ctx, *s.lost.Load()) != nil {
 		return
 	}
 	cause := s.mode.failure()
-	if errors.Is(cause, errLeaseLost) { // any other has been logged
+	if errors.Is(cause, errLeaseLost) { // the other causes have been logged already
 		s.log.Error("the gateway has lost its lease on the internal stream, as the previous line explains, and serves no more requests",
 			zap.String("stream", s.cfg.InternalStream))
 	}

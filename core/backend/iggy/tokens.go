@@ -11,7 +11,7 @@ import (
 	"github.com/iggykafka/gateway/internal/util/lists"
 )
 
-// ExpiryChecks returns the checks of the servers' certificates and of the gateway's token. Like a
+// ExpiryChecks returns the checks that find out when the servers' certificates and the gateway's token expire. Like a
 // store, they read their files only once.
 func ExpiryChecks(cfg Config) (checks []expiry.Check) {
 	if cfg.TLS.Enabled {
@@ -25,8 +25,9 @@ func ExpiryChecks(cfg Config) (checks []expiry.Check) {
 	return checks
 }
 
-// tokenExpiries logs in, which proves that the token is still valid. Iggy does not say which of a
-// user's tokens a session has used, so the result has all that it can be.
+// tokenExpiries returns when the Iggy user's tokens expire. Iggy does not say which of them a session has used, so the
+// result has all that have not expired. The gateway's token is among them, because the connection was authenticated
+// with it.
 func (c Config) tokenExpiries(ctx context.Context) (expiry.Times, error) {
 	server, err := connectOnce(ctx, c, zap.NewNop())
 	if err != nil {

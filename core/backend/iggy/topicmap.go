@@ -13,8 +13,8 @@ import (
 // defaultStream is the default of iggy.stream.
 const defaultStream = "kafka"
 
-// names combines iggy.stream, iggy.topic_map and iggy.topic_map_file. Each line of the error begins
-// with its key. The valid entries are returned in any case.
+// names returns the mapping of topic names that iggy.stream, iggy.topic_map and iggy.topic_map_file define together.
+// Each line of the error begins with its configuration key. Even with an error, the result has the valid entries.
 func (c Config) names() (catalog.Names, error) {
 	file, fileErr := c.topicMapFile()
 	names, err := catalog.ParseNames(cmp.Or(file.DefaultStream, c.Stream), c.InternalStream, c.TopicMap)
@@ -22,6 +22,7 @@ func (c Config) names() (catalog.Names, error) {
 	return names, errors.Join(prefixLines("iggy.topic_map", err), prefixLines("iggy.topic_map_file", fileErr))
 }
 
+// topicMapFile reads iggy.topic_map_file, and checks its default stream against the other settings.
 func (c Config) topicMapFile() (apache.TopicMap, error) {
 	if c.TopicMapFile == "" {
 		return apache.TopicMap{}, nil

@@ -61,7 +61,7 @@ func (s *Store) OpenTransactions(ctx context.Context) ([]backend.TransactionalPr
 	if err := s.leading(ctx); err != nil {
 		return nil, err
 	}
-	if err := s.mode.Sync(ctx); err != nil { // for the partitions that have just been assigned
+	if err := s.mode.Sync(ctx); err != nil { // so that the result covers partitions that have just been assigned here
 		return nil, unavailable(err)
 	}
 	return s.logs.OpenTransactions(ctx)

@@ -114,7 +114,7 @@ func (c *Reader) lookup(ctx context.Context, id uuid.UUID) (*Topic, error) {
 	case t == nil:
 		invalidated = c.missesSince(ctx)
 	case invalidated.IsZero():
-		if c.outdatesHit(age) {
+		if c.tooOldForHit(age) {
 			c.refreshInBackground()
 		}
 		return t, nil
@@ -125,8 +125,8 @@ func (c *Reader) lookup(ctx context.Context, id uuid.UUID) (*Topic, error) {
 	return c.cached(id)
 }
 
-// outdatesHit reports whether a cache of this age needs a refresh even for a lookup that finds its topic.
-func (c *Reader) outdatesHit(age time.Duration) bool {
+// tooOldForHit reports whether a cache of this age needs a refresh even for a lookup that finds its topic.
+func (c *Reader) tooOldForHit(age time.Duration) bool {
 	return age > c.maxAge && age > min(time.Duration(c.cache.size())*agePerTopic, maxHitAge)
 }
 
@@ -154,7 +154,7 @@ func (c *Reader) Invalidate(id uuid.UUID) {
 // Topic implements backend.Topics.
 func (c *Reader) Topic(ctx context.Context, name string) (backend.Topic, error) {
 	t := c.cache.byName(name)
-	if t != nil && c.outdatesHit(c.cache.age()) {
+	if t != nil && c.tooOldForHit(c.cache.age()) {
 		c.tryRefresh(ctx)
 		t = c.cache.byName(name)
 	}
@@ -171,7 +171,7 @@ func (c *Reader) Topic(ctx context.Context, name string) (backend.Topic, error) 
 
 // TopicByID implements backend.Topics.
 func (c *Reader) TopicByID(ctx context.Context, id uuid.UUID) (backend.Topic, error) {
-	if t, _, age := c.cache.byID(id); t != nil && c.outdatesHit(age) {
+	if t, _, age := c.cache.byID(id); t != nil && c.tooOldForHit(age) {
 		c.tryRefresh(ctx)
 	}
 	t, err := c.lookup(ctx, id)

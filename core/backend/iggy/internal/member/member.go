@@ -188,7 +188,7 @@ func (m *Member) Promote(own metastore.Journal) {
 // and Leave, it tries until ctx or the lease ends, and View shows the result when it returns.
 func (m *Member) Announce(ctx context.Context, endpoints []backend.Endpoint) error {
 	endpoints = slices.Clone(endpoints)
-	return insist(ctx, m.writer, protocol.Announce, func(h protocol.Header) protocol.AnnounceRequest {
+	return callUntilApplied(ctx, m.writer, protocol.Announce, func(h protocol.Header) protocol.AnnounceRequest {
 		return protocol.AnnounceRequest{Header: h, Endpoints: endpoints}
 	})
 }
@@ -223,7 +223,7 @@ func (m *Member) RaiseEpoch(ctx context.Context, p backend.Partition, above int3
 }
 
 func (m *Member) changePartitions(ctx context.Context, method peer.Method[protocol.PartitionsRequest, protocol.Position], terms map[backend.Partition]uint32, above int32) error {
-	return insist(ctx, m.writer, method, func(h protocol.Header) protocol.PartitionsRequest {
+	return callUntilApplied(ctx, m.writer, method, func(h protocol.Header) protocol.PartitionsRequest {
 		return protocol.PartitionsRequest{Header: h, Terms: terms, Above: above}
 	})
 }
@@ -248,7 +248,7 @@ func (m *Member) Sync(ctx context.Context) error {
 // Leave makes the controller move all of the member's partitions. It returns when the member has
 // released them, and other gateways lead them if there are any.
 func (m *Member) Leave(ctx context.Context) error {
-	if err := insist(ctx, m.writer, protocol.Leave, func(h protocol.Header) protocol.Header { return h }); err != nil {
+	if err := callUntilApplied(ctx, m.writer, protocol.Leave, func(h protocol.Header) protocol.Header { return h }); err != nil {
 		return err
 	}
 	return m.client.until(ctx, func() bool { return m.View().handedOver() })

@@ -21,7 +21,7 @@ func (m *Member) Pin(ctx context.Context, leaders map[backend.Partition]int32) e
 		for _, p := range batch {
 			chosen[p] = leaders[p]
 		}
-		err := insist(ctx, m.writer, protocol.Pin, func(h protocol.Header) protocol.PinRequest {
+		err := callUntilApplied(ctx, m.writer, protocol.Pin, func(h protocol.Header) protocol.PinRequest {
 			return protocol.PinRequest{Header: h, Leaders: chosen}
 		})
 		switch {
@@ -55,7 +55,7 @@ func (m *Member) Unpin(ctx context.Context, partitions []backend.Partition) (rem
 		}
 	}
 	for batch := range slices.Chunk(removed, metastore.MaxChanges) {
-		err := insist(ctx, m.writer, protocol.Unpin, func(h protocol.Header) protocol.UnpinRequest {
+		err := callUntilApplied(ctx, m.writer, protocol.Unpin, func(h protocol.Header) protocol.UnpinRequest {
 			return protocol.UnpinRequest{Header: h, Partitions: batch}
 		})
 		if errors.Is(err, errors.ErrUnsupported) {

@@ -82,9 +82,9 @@ func copyChanges(changes []journal.Change) []protocol.Change {
 	return copied
 }
 
-// insist makes an idempotent ordered call, and retries it until the cache shows its result, or ctx or the lease ends.
+// callUntilApplied makes an idempotent ordered call, and retries it until the cache shows its result, or ctx or the lease ends.
 // It returns errors.ErrUnsupported if the controller's release does not have the method.
-func insist[Request any](ctx context.Context, w *writer, method peer.Method[Request, protocol.Position], request func(protocol.Header) Request) error {
+func callUntilApplied[Request any](ctx context.Context, w *writer, method peer.Method[Request, protocol.Position], request func(protocol.Header) Request) error {
 	attempt := func(running context.Context) error {
 		return w.call(running, func(to *controller) (protocol.Position, error) {
 			position, err := send(running, w.client, to, method, request(w.next(to)))
