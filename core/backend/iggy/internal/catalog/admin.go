@@ -62,9 +62,7 @@ func (c *Catalog) createLocked(ctx context.Context, n backend.NewTopic) (backend
 		}
 		return none, c.changeError(n.Name, err)
 	}
-	c.created, c.createdWith = at, declared
-	defer func() { c.created = driver.Topic{} }()
-	if err := c.refreshLocked(ctx); err != nil {
+	if err := c.refreshAfter(ctx, &creation{at: at, declared: declared}); err != nil {
 		return none, fmt.Errorf("%w: topic %s was created, but: %w", backend.ErrOutcomeUnknown, n.Name, err)
 	}
 	t := c.cache.byName(n.Name)
@@ -111,14 +109,17 @@ func (c *Catalog) settingsOf(n backend.NewTopic) driver.TopicSettings {
 	if config.Flushes() {
 		settings.Durability = driver.DurabilitySynced
 	}
-	if _, set := n.Overrides[segmentBytes]; config.Rewrite {
+	_, setsSegmentBytes := n.Overrides[segmentBytes]
+	compactedOrMirror := config.Compact || config.MirrorSource != ""
+	switch {
+	case config.Rewrite:
 		settings.SegmentSize = uint64(min(config.SegmentBytes, rewrittenSegmentSize))
-	} else if set {
+	case setsSegmentBytes:
 		settings.SegmentSize = uint64(config.SegmentBytes)
-	} else if (config.Compact || config.MirrorSource != "") && settings.MaxSize == driver.Unlimited {
+	case compactedOrMirror && settings.MaxSize == driver.Unlimited:
 		settings.SegmentSize = uint64(min(config.SegmentBytes, compactedSegmentSize))
+	default:
 		// The default segment.bytes is only an upper limit, because a small retention.bytes needs smaller segments.
-	} else {
 		settings.MaxSegmentSize = uint64(config.SegmentBytes)
 	}
 	return settings
@@ -304,7 +305,8 @@ func (c *Catalog) AlterTopic(ctx context.Context, id uuid.UUID, change func(map[
 	if err := checkRewritePartitions(overrides, t.Info.Partitions); err != nil && !topicconfig.Rewrites(t.Info.Overrides) {
 		return err
 	}
-	if maps.Equal(overrides, t.Info.Overrides) && declarations == nil && managed == t.Managed && !c.entries[t.Slot].inDoubt {
+	unchanged := maps.Equal(overrides, t.Info.Overrides) && declarations == nil && managed == t.Managed
+	if unchanged && !c.entries[t.Slot].inDoubt { // an earlier commit that is in doubt has to be overwritten
 		return nil
 	}
 	wanted := t.clamp(retentionOf(c.deps.Configs.Resolve(overrides), t.Info.Partitions))

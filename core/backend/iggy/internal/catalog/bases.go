@@ -160,10 +160,10 @@ func (c *Catalog) deleteBases(ctx context.Context, slot metastore.Slot, e entry)
 // recoverRewrites repairs the overrides after a loss of the journal; admin is held. If a topic that is about to be
 // served has a stream of bases, but its overrides do not say that it is rewritten, it turns rewriting on again. The
 // topic would otherwise be served without its older records.
-func (c *Catalog) recoverRewrites(ctx context.Context, s *survey) error {
+func (c *Catalog) recoverRewrites(ctx context.Context, s *survey, created *creation) error {
 	for _, f := range s.found {
 		id := c.entries[f.Slot].ID
-		if c.cache.get(id) != nil || metastore.PendingKey(f.At) == metastore.PendingKey(c.created) {
+		if c.cache.get(id) != nil || created.isOf(f.Listing) {
 			continue
 		}
 		overrides, err := c.deps.Meta.Overrides(metastore.TopicKey(metastore.KeyConfigs, id))
@@ -171,9 +171,11 @@ func (c *Catalog) recoverRewrites(ctx context.Context, s *survey) error {
 			continue // describe reports the error
 		}
 		format, _ := metastore.ReadFormat(c.deps.Meta, id)
-		if rewritten, err := c.hasBaseStream(s, f.Listing, format); err != nil {
+		rewritten, err := c.hasBaseStream(s, f.Listing, format)
+		if err != nil {
 			return err
-		} else if !rewritten {
+		}
+		if !rewritten {
 			continue
 		}
 		overrides = topicconfig.WithRewrite(overrides)

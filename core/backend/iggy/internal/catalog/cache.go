@@ -50,6 +50,11 @@ func (r *refresh) stillFails(generation uint64) bool {
 	return r != nil && r.err != nil && r.generation == generation && time.Since(r.ended) < missAge
 }
 
+// recentlySlow reports whether r took at least hangTime, and has ended within hangMemory. r may be nil.
+func (r *refresh) recentlySlow() bool {
+	return r != nil && r.ended.Sub(r.began) >= hangTime && time.Since(r.ended) < hangMemory
+}
+
 // all returns the topics, sorted by name.
 func (c *cache) all() []*Topic {
 	c.mu.Lock()
@@ -137,8 +142,8 @@ func (c *cache) join(notBefore time.Time, generation uint64, start func(*refresh
 		return nil, c.last.err
 	}
 	r := &refresh{began: time.Now(), generation: generation, done: make(chan struct{})}
-	if l := c.last; l != nil && l.ended.Sub(l.began) >= hangTime && time.Since(l.ended) < hangMemory {
-		r.follows = l.err
+	if c.last.recentlySlow() {
+		r.follows = c.last.err
 	}
 	if !start(r) {
 		return nil, backend.ErrUnavailable
@@ -166,7 +171,8 @@ func (c *cache) apply(changes Changes) {
 			continue
 		}
 		c.sorted = nil
-		if delete(c.ids, id); old != nil && c.names[old.Info.Name] == old { // a new topic may have its name already
+		delete(c.ids, id)
+		if old != nil && c.names[old.Info.Name] == old { // a new topic may have its name already
 			delete(c.names, old.Info.Name)
 		}
 		if t != nil {

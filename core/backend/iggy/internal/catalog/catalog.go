@@ -110,10 +110,6 @@ type Catalog struct {
 	unfinished map[string]*Topic
 	// outdated is true if a change may have reached Iggy since the last refresh. The next change then refreshes first.
 	outdated bool
-	// created is the topic that CreateTopic has just created, during the refresh that follows.
-	created driver.Topic
-	// createdWith holds the configs that were declared for that topic; see declared.go.
-	createdWith map[string]string
 	// sampled says, for topics of unknown format, whether they hold batches; see recoverFormat. It is kept until a
 	// refresh succeeds, so that failing refreshes do not read the same messages again.
 	sampled map[uuid.UUID]bool

@@ -26,6 +26,19 @@ const (
 // so that it does not hold its locks throughout an outage.
 const outageSeconds = 5
 
+// creation tells the refresh that follows a creation which topic the gateway has just created. That topic is certainly
+// the gateway's own and new, which the refresh cannot assume of other topics that it sees for the first time.
+type creation struct {
+	at driver.Topic
+	// declared has the configs that the client has declared for the topic; see declared.go.
+	declared map[string]string
+}
+
+// isOf reports whether c is the creation of a listed topic. c is nil in a refresh that follows no creation.
+func (c *creation) isOf(l Listing) bool {
+	return c != nil && c.at.Stream == l.At.Stream && c.at.Name == l.At.Name
+}
+
 // CreateTopic implements backend.Topics. Once a creation has begun, it continues after ctx has ended, because a client
 // with a short timeout would otherwise never get its topic. The client's retry waits for the lock on the topic's name,
 // and so for the first creation. As in Kafka, it then finds that the topic exists.

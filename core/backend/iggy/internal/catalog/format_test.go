@@ -100,7 +100,7 @@ func TestCrashDuringTheCreationOfABatchTopic(t *testing.T) {
 
 	used := newFakes(t, withBatches)
 	crash(used)
-	changes, err := used.adoptPending(found{Listing{At: driver.Topic{Stream: "kafka", Name: "t"}}, totals{messages: 1}}, uuid.New())
+	changes, err := used.adoptPending(found{Listing{At: driver.Topic{Stream: "kafka", Name: "t"}}, totals{messages: 1}}, uuid.New(), nil)
 	require.NoError(t, err)
 	require.Equal(t, metastore.Deletions(used.Journal, metastore.KeyPending), changes, "a native client has created and written the topic")
 }

@@ -10,7 +10,6 @@ import (
 
 	"github.com/google/uuid"
 
-	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/fence"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/metastore"
 	"github.com/iggykafka/gateway/core/backend/iggy/journal"
@@ -61,6 +60,12 @@ type entry struct {
 	inDoubt bool
 }
 
+// markServed clears the flags that stop applying when a refresh serves the topic.
+func (e *entry) markServed() {
+	e.deleted, e.discarded, e.reported = false, false, false // the topic exists
+	e.altered = false                                        // its Topic has just been built
+}
+
 // stream returns the last known name of the topic's stream. slot is where the entry is stored.
 func (e entry) stream(slot metastore.Slot) string { return cmp.Or(e.KeptFrom, slot.Stream) }
 
@@ -74,41 +79,37 @@ func (e entry) asKept(slot metastore.Slot) (metastore.Slot, entry) {
 // identify finds the entry of each topic in a survey, and creates entries for new topics. It stores nothing: it sets
 // s.entries to the resulting entries, and s.changes to the journal changes that store them. It hides the topics whose
 // identity is ambiguous, or whose format is unknown.
-func (c *Catalog) identify(ctx context.Context, s *survey) error {
+func (c *Catalog) identify(ctx context.Context, s *survey, created *creation) error {
 	m := newMatcher(ctx, c.deps.Server, c.entries)
 	matches, err := m.match(s.found)
 	if err != nil {
 		return err
 	}
 	s.entries = c.entries
-	moved := map[metastore.Slot]entry{} // by their new slots
-	var left []metastore.Slot
-	ordinals := map[string]uint64{} // a new topic is in the same stream as the known ones beside it
-	for i, f := range s.found {
-		if e := c.entries[f.Slot]; matches[i].from == f.Slot && e.StreamOrdinal != 0 {
-			ordinals[f.Slot.Stream] = e.StreamOrdinal
-		}
-	}
+	moved := map[metastore.Slot]entry{} // the new and the changed entries, by the slots that they get
+	var left []metastore.Slot           // the slots in which the changed entries have been
+	ordinals := c.streamOrdinals(s.found, matches)
 	for i, f := range s.found {
 		e, known := c.entries[matches[i].from]
 		if rivals := matches[i].rivals; rivals != nil {
-			s.hidden[driver.Topic{Stream: f.At.Stream, Name: f.At.Name}] = m.ambiguity(rivals)
+			s.hidden[f.place()] = m.ambiguity(rivals)
 			continue
 		}
 		if matches[i].from == f.Slot && e.Created == f.created {
-			continue
+			continue // the usual case: the entry is up to date
 		}
 		if known {
 			left = append(left, matches[i].from)
 		} else {
 			e.ID, e.StreamOrdinal = newID(f.Listing), ordinals[f.Slot.Stream]
-			adopted, err := c.adoptPending(f, e.ID)
+			adopted, err := c.adoptPending(f, e.ID, created)
 			if err != nil {
 				return err
 			}
 			if adopted == nil {
-				if adopted, err = c.recoverFormat(ctx, s, f.Listing, e.ID); err != nil {
-					s.hidden[driver.Topic{Stream: f.At.Stream, Name: f.At.Name}] = err // until a refresh succeeds
+				adopted, err = c.recoverFormat(ctx, s, f.Listing, e.ID)
+				if err != nil {
+					s.hidden[f.place()] = err // the next refresh tries again
 					continue
 				}
 			}
@@ -125,12 +126,24 @@ func (c *Catalog) identify(ctx context.Context, s *survey) error {
 	if err := ctx.Err(); err != nil {
 		return err
 	}
-	s.found = slices.DeleteFunc(s.found, func(f found) bool { return s.hidden[driver.Topic{Stream: f.At.Stream, Name: f.At.Name}] != nil })
+	s.found = slices.DeleteFunc(s.found, func(f found) bool { return s.hidden[f.place()] != nil })
 	if len(moved) > 0 {
 		s.entries = rearranged(c.entries, left, moved)
 		s.changes = append(entryChanges(c.entries, s.entries), s.changes...)
 	}
 	return nil
+}
+
+// streamOrdinals returns the metastore.TopicEntry.StreamOrdinal of each stream that has a topic which is still in its
+// slot. A new topic in such a stream gets the same value, without a request to the server.
+func (c *Catalog) streamOrdinals(topics []found, matches []match) map[string]uint64 {
+	ordinals := map[string]uint64{}
+	for i, f := range topics {
+		if e := c.entries[f.Slot]; matches[i].from == f.Slot && e.StreamOrdinal != 0 {
+			ordinals[f.Slot.Stream] = e.StreamOrdinal
+		}
+	}
+	return ordinals
 }
 
 // rearranged returns a copy of entries in which the slots in left are vacated, and the entries in moved are put in
@@ -176,7 +189,8 @@ func newID(l Listing) uuid.UUID {
 // driftedTo reports whether the entry's created_at can have drifted to created. run is the server's run ID, or "" if
 // that is unknown. A drift needs a restart of the server, and only moves the time forward.
 func (e entry) driftedTo(created uint64, run string) bool {
-	if created < e.Created || e.Run == run && run != "" {
+	sameRun := run != "" && run == e.Run
+	if created < e.Created || sameRun {
 		return false
 	}
 	if e.Run == "" || run == "" {
@@ -188,14 +202,14 @@ func (e entry) driftedTo(created uint64, run string) bool {
 // adoptPending returns the changes that turn the pending overrides of a new topic into its state, or nil if it has
 // none. The changes store its overrides and format, and make it managed. If writers have epochs, they also store a
 // fence at offset 0, because a late send to a deleted topic reaches any new topic of the same name.
-func (c *Catalog) adoptPending(f found, id uuid.UUID) ([]journal.Change, error) {
+func (c *Catalog) adoptPending(f found, id uuid.UUID, created *creation) ([]journal.Change, error) {
 	pending := metastore.PendingKey(f.At)
 	overrides, err := c.deps.Meta.Overrides(pending)
 	if overrides == nil || err != nil {
 		return nil, err
 	}
 	format := overrides[topicconfig.Format]
-	if format == topicconfig.FormatBatch && f.totals.messages > 0 && pending != metastore.PendingKey(c.created) {
+	if format == topicconfig.FormatBatch && f.totals.messages > 0 && !created.isOf(f.Listing) {
 		// The overrides are from an earlier creation, which may have failed. No gateway has served this topic, so its
 		// messages are a native client's, and the batch format would hide them. So the overrides are dropped.
 		return []journal.Change{{Key: pending}}, nil
@@ -204,8 +218,8 @@ func (c *Catalog) adoptPending(f found, id uuid.UUID) ([]journal.Change, error) 
 	if format != "" {
 		changes = append(changes, metastore.SetFormat(id, format))
 	}
-	if pending == metastore.PendingKey(c.created) {
-		changes = append(changes, c.deps.Meta.SetDeclared(id, c.createdWith)...)
+	if created.isOf(f.Listing) {
+		changes = append(changes, c.deps.Meta.SetDeclared(id, created.declared)...)
 	}
 	epoch, err := c.deps.Meta.Number(metastore.KeyCreation)
 	if epoch != 0 {

@@ -66,8 +66,12 @@ func (c *Catalog) takeCensus(ctx context.Context, name string) (census, error) {
 		return census{}, err
 	}
 	after, err := c.deps.Server.Stream(ctx, name)
-	if err != nil || after.Id != before.Id || int(before.TopicsCount) != len(topics) || int(after.TopicsCount) != len(topics) {
-		return census{}, cmp.Or(err, errNoCensus)
+	if err != nil {
+		return census{}, err
+	}
+	countsAgree := int(before.TopicsCount) == len(topics) && int(after.TopicsCount) == len(topics)
+	if after.Id != before.Id || !countsAgree {
+		return census{}, errNoCensus
 	}
 	found := census{uint64(after.Id) + 1, make(map[uint32]driver.TopicInfo, len(topics))}
 	for _, t := range topics {
@@ -108,7 +112,10 @@ func (c *Catalog) review(ctx context.Context) {
 	}
 	// A new connection may lead to a restarted server. The run ID and the censuses could then be from different
 	// processes.
-	if m.drifts && c.deps.Server.Generation() != generation || c.deps.Meta.CommitAll(ctx, entryChanges(c.entries, next)) != nil {
+	if m.drifts && c.deps.Server.Generation() != generation {
+		return
+	}
+	if err := c.deps.Meta.CommitAll(ctx, entryChanges(c.entries, next)); err != nil {
 		return
 	}
 	c.entries = next
@@ -124,7 +131,9 @@ func (c *Catalog) review(ctx context.Context) {
 func (c *Catalog) takeCensuses(ctx context.Context) (streams map[string]census, complete bool) {
 	needed := map[string]bool{}
 	for slot, e := range c.entries {
-		if t := c.cache.get(e.ID); !e.deleted && (t == nil || e.StreamOrdinal == 0 || e.Name != t.At.Name) {
+		t := c.cache.get(e.ID)
+		absentOrOutdated := t == nil || e.StreamOrdinal == 0 || e.Name != t.At.Name
+		if absentOrOutdated && !e.deleted {
 			needed[e.stream(slot)] = true
 		}
 	}
@@ -190,7 +199,8 @@ func (c *Catalog) removeDeleted(ctx context.Context) error {
 			if err := c.deleteBases(ctx, slot, e); err != nil {
 				return err
 			}
-			ids[e.ID], slots = true, append(slots, slot)
+			ids[e.ID] = true
+			slots = append(slots, slot)
 		}
 	}
 	if slots == nil {

@@ -136,15 +136,17 @@ func (m matcher) compare(slot metastore.Slot, l Listing) (likeness, error) {
 	// created_at differs, but may have drifted. The stream's number, the names and the size of the drift have to
 	// decide.
 	ordinal, err := m.ordinal(l.Slot.Stream)
-	known := ordinal != 0 && e.StreamOrdinal != 0
+	numbersKnown := ordinal != 0 && e.StreamOrdinal != 0
+	sameStream := numbersKnown || e.stream(slot) == l.Slot.Stream // different numbers are the first case below
+	creationTime := usualDrift + driftPerPartition*uint64(max(l.partitions, 0))
 	switch {
-	case err != nil, known && ordinal != e.StreamOrdinal:
+	case err != nil, numbersKnown && ordinal != e.StreamOrdinal:
 		return different, err
-	case e.Name != "" && e.Name != l.At.Name:
+	case e.Name != "" && e.Name != l.At.Name: // it may have been renamed, or may be another topic
 		return unsure, nil
 	case slot == l.Slot:
 		return same, nil
-	case (known || e.stream(slot) == l.Slot.Stream) && l.created-e.Created <= usualDrift+driftPerPartition*uint64(max(l.partitions, 0)):
+	case sameStream && l.created-e.Created <= creationTime:
 		return same, nil
 	}
 	return unsure, nil
@@ -153,8 +155,11 @@ func (m matcher) compare(slot metastore.Slot, l Listing) (likeness, error) {
 // mayBe reports whether a topic with the given created_at can be the entry's: the time is the same, or may have
 // drifted.
 func (m matcher) mayBe(e entry, created uint64) (bool, error) {
-	if e.Created == created || e.deleted || !m.drifts || created-e.Created > maxDrift {
-		return e.Created == created, nil
+	if e.Created == created {
+		return true, nil
+	}
+	if e.deleted || !m.drifts || created-e.Created > maxDrift { // an earlier time wraps around, and exceeds maxDrift
+		return false, nil
 	}
 	run, err := m.runID()
 	return err == nil && e.driftedTo(created, run), err

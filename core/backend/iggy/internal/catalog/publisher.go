@@ -93,7 +93,8 @@ func (p *Publisher) Quiesce(ctx context.Context, id uuid.UUID) (release func(), 
 func (p *Publisher) addDeleters(id uuid.UUID, n int) *Topic {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.deleting[id] += n; p.deleting[id] == 0 {
+	p.deleting[id] += n
+	if p.deleting[id] == 0 {
 		delete(p.deleting, id)
 	}
 	p.version++

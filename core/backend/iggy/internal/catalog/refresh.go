@@ -45,62 +45,38 @@ type found struct {
 	totals totals
 }
 
+// place returns the topic's stream and name, without a creation time. It is the topic's key in survey.hidden.
+func (f found) place() driver.Topic { return driver.Topic{Stream: f.At.Stream, Name: f.At.Name} }
+
 // refreshLocked lists all topics, and updates the cache. The caller holds admin, except for Load, which runs before
 // anything else uses the catalog.
-//
-// A new topic is served only once its entry is in the journal. Otherwise it could get another ID after the server's
-// next restart, and whatever was stored under the first ID would be lost.
-func (c *Catalog) refreshLocked(ctx context.Context) error {
+func (c *Catalog) refreshLocked(ctx context.Context) error { return c.refreshAfter(ctx, nil) }
+
+// refreshAfter is refreshLocked for a caller that may just have created a topic. Otherwise created is nil.
+func (c *Catalog) refreshAfter(ctx context.Context, created *creation) error {
 	began := time.Now()
 	ctx = driver.WithCause(ctx, driver.CauseCatalog)
 	if err := c.loadDefaults(); err != nil {
 		return err
 	}
-	s, err := c.survey(ctx)
+	s, err := c.survey(ctx, created)
 	if err != nil {
 		return err
 	}
-	if len(s.changes) > 0 {
-		if err := c.deps.Meta.Commit(ctx, s.changes); err != nil {
-			return err
-		}
+	if err := c.storeEntries(ctx, s); err != nil {
+		return err
 	}
-	c.entries = s.entries
-	if err := c.recoverRewrites(ctx, s); err != nil {
+	if err := c.recoverRewrites(ctx, s, created); err != nil {
 		return err
 	}
 	c.warnOfHidden(s.hidden)
-	topics := make([]*Topic, len(s.found))
-	changes := Changes{}
-	for _, t := range c.cache.all() {
-		changes[t.Info.ID] = nil
-	}
-	for i, f := range s.found {
-		e := c.entries[f.Slot]
-		cached := c.cache.get(e.ID)
-		if topics[i], err = c.update(cached, f.Listing, e); err != nil {
-			return err
-		}
-		if cached == nil {
-			topics[i].New = f.totals.messages == 0 && metastore.PendingKey(f.At) == metastore.PendingKey(c.created)
-		}
-		changes[e.ID] = topics[i]
-		if topics[i] == cached {
-			delete(changes, e.ID)
-		}
+	topics, changes, err := c.buildTopics(s, created)
+	if err != nil {
+		return err
 	}
 	c.finishSampling(topics)
-	for i, t := range topics {
-		t.totals.Store(new(s.found[i].totals))
-		c.changeEntry(t.Slot, func(e *entry) { e.deleted, e.discarded, e.altered, e.reported = false, false, false, false })
-	}
-	if len(changes) > 0 {
-		c.warnOfFlushSettings(topics)
-		c.partitions.Update(changes)
-		c.cache.apply(changes)
-		c.reviewAt = time.Time{}
-	}
-	if publisher, ok := c.partitions.(*Publisher); ok {
+	c.serve(s, topics, changes)
+	if publisher, ok := c.partitions.(*Publisher); ok { // the other gateways read the topics from the journal
 		if err := publisher.publish(ctx); err != nil {
 			return err
 		}
@@ -109,6 +85,62 @@ func (c *Catalog) refreshLocked(ctx context.Context) error {
 	c.outdated = false
 	c.review(ctx)
 	return c.removeDeleted(ctx)
+}
+
+// storeEntries commits the changes of a survey, and adopts its entries. A new topic may be served only after that.
+// Otherwise it could get another ID after the server's next restart, and whatever was stored under the first ID would
+// be lost.
+func (c *Catalog) storeEntries(ctx context.Context, s *survey) error {
+	if len(s.changes) > 0 {
+		if err := c.deps.Meta.Commit(ctx, s.changes); err != nil {
+			return err
+		}
+	}
+	c.entries = s.entries
+	return nil
+}
+
+// buildTopics returns a Topic for each element of s.found, and how those differ from the cache. It does not change the
+// cache.
+func (c *Catalog) buildTopics(s *survey, created *creation) (topics []*Topic, changes Changes, _ error) {
+	topics = make([]*Topic, len(s.found))
+	changes = Changes{}
+	for _, t := range c.cache.all() {
+		changes[t.Info.ID] = nil // it is gone, unless the survey has it
+	}
+	for i, f := range s.found {
+		e := c.entries[f.Slot]
+		cached := c.cache.get(e.ID)
+		t, err := c.update(cached, f.Listing, e)
+		if err != nil {
+			return nil, nil, err
+		}
+		if cached == nil {
+			t.New = created.isOf(f.Listing) && f.totals.messages == 0
+		}
+		topics[i] = t
+		if t == cached {
+			delete(changes, e.ID)
+		} else {
+			changes[e.ID] = t
+		}
+	}
+	return topics, changes, nil
+}
+
+// serve makes the result of buildTopics visible: first to the partitions, and then to lookups.
+func (c *Catalog) serve(s *survey, topics []*Topic, changes Changes) {
+	for i, t := range topics {
+		t.totals.Store(new(s.found[i].totals))
+		c.changeEntry(t.Slot, (*entry).markServed)
+	}
+	if len(changes) == 0 {
+		return
+	}
+	c.warnOfFlushSettings(topics)
+	c.partitions.Update(changes)
+	c.cache.apply(changes)
+	c.reviewAt = time.Time{} // a review is due at once
 }
 
 // warnOfHidden logs the topics that were not hidden at the previous refresh, and remembers all for the next.
@@ -125,14 +157,14 @@ func (c *Catalog) warnOfHidden(hidden map[driver.Topic]error) {
 // survey lists the topics and identifies them. An entry combines two responses, the topic's created_at and the server's
 // run ID, which must come from the same server process. That is certain only if the driver has opened no connection in
 // between. Otherwise a survey that would change the journal starts over.
-func (c *Catalog) survey(ctx context.Context) (*survey, error) {
+func (c *Catalog) survey(ctx context.Context, created *creation) (*survey, error) {
 	for range maxSurveys + c.deps.Connections {
 		generation := c.deps.Server.Generation()
 		s, err := c.list(ctx)
 		if err != nil {
 			return nil, err
 		}
-		if err := c.identify(ctx, s); err != nil {
+		if err := c.identify(ctx, s, created); err != nil {
 			return nil, err
 		}
 		if len(s.changes) == 0 || c.deps.Server.Generation() == generation {
@@ -153,35 +185,48 @@ func (c *Catalog) list(ctx context.Context) (*survey, error) {
 		}
 		s.counts[stream] = len(topics)
 		for _, t := range topics {
-			at := driver.Topic{Stream: stream, Name: t.Name}
-			name, err := c.deps.Names.KafkaName(at)
-			before, unfinished := c.unfinished[name]
-			switch {
-			case errors.Is(err, ErrNotMapped), driver.IsStaged(t.Name): // not a Kafka topic, or still under its temporary name
-			case err != nil:
-				s.hidden[at] = err
-			case unfinished && before == nil: // CreateTopic is still waiting for its partitions
-			case t.PartitionsCount == 0:
-				s.hidden[at] = errNoPartitions
-			default:
-				if c.caps.Incarnations != nil {
-					at.Created = t.CreatedAt
-				}
-				l := Listing{
-					At: at, Slot: metastore.Slot{Stream: stream, Number: t.Id},
-					Retention: driver.Retention{Expiry: t.MessageExpiry, MaxSize: t.MaxTopicSize}, Durability: t.Durability,
-					name: name, created: t.CreatedAt, partitions: int32(t.PartitionsCount), minSize: t.MinSize, segmentSize: t.SegmentSize, replicas: t.Replicas,
-				}
-				// While GrowTopic is waiting for new partitions, the topic is shown as it was before.
-				if unfinished && before.Slot == l.Slot {
-					l.partitions = min(l.partitions, before.partitions)
-					l.Retention.MaxSize = before.Retention.MaxSize // it was raised for the new partitions
-				}
-				s.found = append(s.found, found{l, totals{signed(t.MessagesCount), signed(t.Size)}})
-			}
+			c.addToSurvey(s, stream, t)
 		}
 	}
 	return s, nil
+}
+
+// addToSurvey adds a topic of the server's list to s.found or to s.hidden, or leaves it out.
+func (c *Catalog) addToSurvey(s *survey, stream string, t driver.TopicInfo) {
+	at := driver.Topic{Stream: stream, Name: t.Name}
+	name, err := c.deps.Names.KafkaName(at)
+	before, unfinished := c.unfinished[name]
+	switch {
+	case errors.Is(err, ErrNotMapped), driver.IsStaged(t.Name):
+		// It is not a Kafka topic, or still has the temporary name of its creation.
+	case err != nil:
+		s.hidden[at] = err
+	case unfinished && before == nil:
+		// CreateTopic is still waiting for its partitions.
+	case t.PartitionsCount == 0:
+		s.hidden[at] = errNoPartitions
+	default:
+		l := c.listingOf(at, name, t)
+		// While GrowTopic is waiting for new partitions, the topic is shown as it was before.
+		if unfinished && before.Slot == l.Slot {
+			l.partitions = min(l.partitions, before.partitions)
+			l.Retention.MaxSize = before.Retention.MaxSize // it was raised for the new partitions
+		}
+		s.found = append(s.found, found{l, totals{signed(t.MessagesCount), signed(t.Size)}})
+	}
+}
+
+// listingOf converts a topic of the server's list. name is its Kafka name.
+func (c *Catalog) listingOf(at driver.Topic, name string, t driver.TopicInfo) Listing {
+	if c.caps.Incarnations != nil {
+		at.Created = t.CreatedAt
+	}
+	return Listing{
+		At: at, Slot: metastore.Slot{Stream: at.Stream, Number: t.Id},
+		Retention: driver.Retention{Expiry: t.MessageExpiry, MaxSize: t.MaxTopicSize}, Durability: t.Durability,
+		name: name, created: t.CreatedAt, partitions: int32(t.PartitionsCount),
+		minSize: t.MinSize, segmentSize: t.SegmentSize, replicas: t.Replicas,
+	}
 }
 
 // update returns the cached Topic if that is still right, and builds a new one otherwise. cached may be nil.
@@ -191,11 +236,18 @@ func (c *Catalog) update(cached *Topic, l Listing, e entry) (*Topic, error) {
 	}
 	if e.inDoubt {
 		t, err := c.describe(l, e.ID)
-		if err != nil || t.Managed != cached.Managed || !maps.Equal(t.Info.Overrides, cached.Info.Overrides) || !slices.Equal(t.Info.Undeclared, cached.Info.Undeclared) {
+		if err != nil || !sameConfigs(t, cached) {
 			return t, err
 		}
 	}
 	return cached, nil
+}
+
+// sameConfigs reports whether two versions of a topic agree in all that AlterTopic stores in the journal.
+func sameConfigs(a, b *Topic) bool {
+	return a.Managed == b.Managed &&
+		maps.Equal(a.Info.Overrides, b.Info.Overrides) &&
+		slices.Equal(a.Info.Undeclared, b.Info.Undeclared)
 }
 
 // describe builds a Topic from a listing, and from the overrides and the format that the journal has for it.
@@ -205,7 +257,8 @@ func (c *Catalog) describe(l Listing, id uuid.UUID) (*Topic, error) {
 		return nil, err
 	}
 	actual := l.Retention
-	if wanted := retentionOf(c.deps.Configs.Resolve(stored), l.partitions); l.clamp(wanted).MaxSize == actual.MaxSize {
+	wanted := retentionOf(c.deps.Configs.Resolve(stored), l.partitions)
+	if l.clamp(wanted).MaxSize == actual.MaxSize {
 		// If Iggy's limit differs only because it was raised to the server's minimum, clients see the configured value.
 		actual.MaxSize = wanted.MaxSize
 	}

@@ -38,15 +38,23 @@ const (
 // Enabled reports whether rewriting is the default, given a journal and a server. RewriteAuto leaves it off on a
 // cluster, which can lose its latest writes. After a rewrite, those may be the only copy of old keys.
 func (r Rewriting) Enabled(view journal.View, caps driver.Capabilities) bool {
-	_, marked := view.Get(metastore.KeyRewriting)
-	return r == RewriteAlways || r != RewriteNever && marked && caps.Cluster == nil
+	_, createdWithRewriting := view.Get(metastore.KeyRewriting)
+	switch r {
+	case RewriteAlways:
+		return true
+	case RewriteNever:
+		return false
+	}
+	return createdWithRewriting && caps.Cluster == nil
 }
 
 // withDefaultRewrite returns the overrides of a new topic, with rewriting turned on if the topic gets that by default.
 // If the server or another gateway does not support rewriting, the topic is created without it.
 func (c *Catalog) withDefaultRewrite(overrides map[string]string) map[string]string {
 	config := c.deps.Configs.Resolve(overrides)
-	if _, set := overrides[topicconfig.Rewrite]; set || !config.Compact || !config.BatchFormat || !c.deps.Rewriting.Enabled(c.deps.Meta, c.caps) || c.checkRewrite() != nil {
+	_, setByClient := overrides[topicconfig.Rewrite]
+	byDefault := !setByClient && config.Compact && config.BatchFormat && c.deps.Rewriting.Enabled(c.deps.Meta, c.caps)
+	if !byDefault || c.checkRewrite() != nil {
 		return overrides
 	}
 	return topicconfig.WithRewrite(overrides)

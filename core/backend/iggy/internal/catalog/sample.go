@@ -48,7 +48,8 @@ func SamplePartition(ctx context.Context, server driver.Messages, at driver.Topi
 				s.Next = max(s.Next, b.LastOffset()+1)
 			}
 		}
-		s.Messages, failure = s.Messages+len(polled.Messages), cmp.Or(failure, err)
+		s.Messages += len(polled.Messages)
+		failure = cmp.Or(failure, err)
 		polled.Release()
 	}
 	if s.Messages > 0 {
@@ -72,7 +73,10 @@ func HoldsBatches(ctx context.Context, server driver.Storage, at driver.Topic) (
 		if s.Next > 0 {
 			return true, nil
 		}
-		sampled, failure = sampled+min(s.Messages, 1), cmp.Or(failure, err)
+		if s.Messages > 0 {
+			sampled++
+		}
+		failure = cmp.Or(failure, err)
 	}
 	if sampled == 0 && failure != nil {
 		return false, fmt.Errorf("its format is unknown until its messages can be read: %w", failure)

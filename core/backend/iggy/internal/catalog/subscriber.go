@@ -105,28 +105,16 @@ func (s *Subscriber) ask(ctx context.Context, withTotals bool) error {
 func (s *Subscriber) Load(keys []string, update func(Changes)) error {
 	_, unsaved := s.deps.Meta.Get(metastore.KeyUnsaved)
 	s.deps.Guard.ControllerUnsaved.Store(unsaved)
-	var newDefaults bool
-	var err error
-	if keys == nil || slices.Contains(keys, metastore.EntryPrefix(topicdefaults.Kind)+topicdefaults.Name) {
-		defaults, _ := s.deps.Meta.Entry(topicdefaults.Kind, topicdefaults.Name)
-		if newDefaults, err = topicdefaults.Load(s.deps.Configs, defaults); err != nil {
+	newDefaults, err := s.loadDefaults(keys)
+	if err != nil {
+		return err
+	}
+	stored := s.read(keys, keys == nil || newDefaults)
+	changes := Changes{}
+	for id, value := range stored {
+		if changes[id], err = s.topicOf(id, value, newDefaults); err != nil {
 			return err
 		}
-	}
-	stored, changes := s.read(keys, keys == nil || newDefaults), Changes{}
-	for id, value := range stored {
-		t := s.cache.get(id)
-		if old := t; value == nil {
-			t = nil
-		} else if newDefaults || !bytes.Equal(value, s.loaded[id]) {
-			if t, err = decodeDescription(id, value, s.deps.Configs); err != nil {
-				return err
-			}
-			if old != nil {
-				t.totals = old.totals
-			}
-		}
-		changes[id] = t
 	}
 	for id, value := range stored {
 		s.loaded[id] = value
@@ -137,6 +125,33 @@ func (s *Subscriber) Load(keys []string, update func(Changes)) error {
 	update(changes)
 	s.cache.apply(changes)
 	return nil
+}
+
+// loadDefaults applies the journal's topic defaults if keys is nil or has their key. It reports whether they have
+// changed.
+func (s *Subscriber) loadDefaults(keys []string) (changed bool, _ error) {
+	if keys != nil && !slices.Contains(keys, metastore.EntryPrefix(topicdefaults.Kind)+topicdefaults.Name) {
+		return false, nil
+	}
+	defaults, _ := s.deps.Meta.Entry(topicdefaults.Kind, topicdefaults.Name)
+	return topicdefaults.Load(s.deps.Configs, defaults)
+}
+
+// topicOf returns the Topic for an encoded description, or nil if value is nil. It returns the cached Topic if neither
+// the description nor the defaults have changed.
+func (s *Subscriber) topicOf(id uuid.UUID, value []byte, newDefaults bool) (*Topic, error) {
+	if value == nil {
+		return nil, nil
+	}
+	cached := s.cache.get(id)
+	if !newDefaults && bytes.Equal(value, s.loaded[id]) {
+		return cached, nil
+	}
+	t, err := decodeDescription(id, value, s.deps.Configs)
+	if err == nil && cached != nil {
+		t.totals = cached.totals // a description has no totals
+	}
+	return t, err
 }
 
 // read returns the encoded descriptions of the topics whose description or assignments are among keys, and with all, of
