@@ -126,10 +126,16 @@ const concurrentReads = 32
 // Concurrency implements backend.Concurrent. If self is not s, the caller has a type that embeds the store and has
 // inherited this method. Such a wrapper may not be safe for concurrent calls, so it gets no concurrency.
 func (s *Store) Concurrency(self backend.Logs) backend.Concurrency {
-	if own, _ := self.(*Store); own != s {
+	if !s.isUnwrapped(self) {
 		return backend.Concurrency{}
 	}
 	return backend.Concurrency{Appends: true, Reads: concurrentReads}
+}
+
+// isUnwrapped reports whether self is the store itself, and not a type that embeds it.
+func (s *Store) isUnwrapped(self backend.Logs) bool {
+	store, _ := self.(*Store)
+	return store == s
 }
 
 // Watch implements backend.Logs.
@@ -157,7 +163,7 @@ func (s *Store) Read(ctx context.Context, r backend.Read) ([]byte, backend.Bound
 // RangeReader is for the gateway's Fetch handler, which sends cached batches without a copy. It returns nil if self is
 // a type that embeds the store, because the reader would bypass that type's own Read.
 func (s *Store) RangeReader(self backend.Logs) rangelog.Reader {
-	if own, _ := self.(*Store); own != s {
+	if !s.isUnwrapped(self) {
 		return nil
 	}
 	return func(ctx context.Context, id backend.Partition, offset int64, maxBytes int) (rangelog.Batches, bool) {

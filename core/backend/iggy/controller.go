@@ -68,10 +68,12 @@ func (c *controller) holds() bool {
 	return own != nil && own.Confirmed()
 }
 
-// inOffice reports whether clients should be sent to this gateway's coordinators. Those must be running, and the
+// acceptsCoordinatorRequests reports whether clients should be sent to this gateway's coordinators. Those must be running, and the
 // journal's lease must be confirmed, or so recently confirmed that requests wait for the next confirmation instead of
 // failing. Unlike holds, it thus stays true during a slow write.
-func (c *controller) inOffice() bool { return c.coordinating.Load() && c.journal.Load().Awaitable() }
+func (c *controller) acceptsCoordinatorRequests() bool {
+	return c.coordinating.Load() && c.journal.Load().Awaitable()
+}
 
 // start begins to serve the members, and then loads the topics. It keeps that order because the members' leases are
 // running out, and loading can take long.

@@ -130,6 +130,9 @@ func (e *environment) partitionDeps(held fence.Lease, meta *metastore.Store, top
 	}
 }
 
+// gotLease reports whether the store has got the lease under which it serves. It may have lost that since.
+func (e *environment) gotLease() bool { return e.lost.Load() != nil }
+
 func (e *environment) leaseLost() bool {
 	lost := e.lost.Load()
 	return lost != nil && tasks.Closed(*lost)

@@ -99,7 +99,10 @@ func (g *gateway) open(ctx context.Context) (parts, error) {
 	}
 	g.lost.Store(new(g.rejoin.Done()))
 	l := g.leader
-	return parts{l.meta, l.clusterID, l.topics.Reader, l.logs.Logs, l.topics.RefreshTotals}, nil
+	return parts{
+		meta: l.meta, clusterID: l.clusterID, catalog: l.topics.Reader, logs: l.logs.Logs,
+		refreshTotals: l.topics.RefreshTotals,
+	}, nil
 }
 
 func (g *gateway) failure() error {
@@ -277,7 +280,7 @@ func (g *gateway) drain(ctx context.Context, topic uuid.UUID) (peer.Empty, error
 // node ID. The result then names no controller.
 func (g *gateway) Membership() backend.Membership {
 	m := g.leader.currentView().Membership()
-	if m.Controller == m.Self && (g.alive.Err() != nil || !g.controller.inOffice()) {
+	if m.Controller == m.Self && (g.alive.Err() != nil || !g.controller.acceptsCoordinatorRequests()) {
 		m.Controller = backend.NoGateway
 	}
 	return m

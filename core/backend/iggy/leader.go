@@ -170,7 +170,8 @@ func (l *leader) reassign(topic uuid.UUID, view *member.View) {
 		if !own[index].Releasing {
 			delete(l.releasing, id)
 		}
-		if !old.Releasing && own[index].Term != old.Term {
+		assignmentEnded := own[index].Term != old.Term // a partition that is not in own has the term 0
+		if assignmentEnded && !old.Releasing {
 			l.revoked = append(l.revoked, id)
 		}
 	}
@@ -201,7 +202,7 @@ func (l *leader) handOver(ctx context.Context) {
 		case <-again:
 		}
 		releasing, revoked := l.outgoing()
-		var all, fresh []backend.Partition
+		var all, fresh []backend.Partition // to release; fresh has those that are not stopped yet
 		for id, term := range releasing {
 			all = append(all, id)
 			if stopped[id] != term {

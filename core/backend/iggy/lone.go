@@ -62,12 +62,15 @@ func (l *lone) beginTerm(ctx context.Context, meta *metastore.Store, clusterID s
 		return nil, err
 	}
 	last, err := protocol.ReadTerm(meta)
-	if err != nil || last == 0 && l.timedLease() == 0 {
+	hasTimedLease := l.timedLease() > 0
+	needsFences := hasTimedLease || last > 0
+	if err != nil || !needsFences {
 		return fence.NoTerm(), err
 	}
-	return fence.NewTerm(clusterID, last+1, l.timedLease() > 0), retry(ctx, func() error {
+	err = retry(ctx, func() error {
 		return meta.Commit(ctx, []journal.Change{metastore.SetNumber(metastore.KeyTerm, int64(last)+1)})
 	})
+	return fence.NewTerm(clusterID, last+1, hasTimedLease), err
 }
 
 // load builds the catalog and the logs, sets them in p, and reads the topics. If an earlier gateway has used the
@@ -124,9 +127,9 @@ func (l *lone) ready() error {
 
 func (*lone) excluded() error { return nil }
 
-func (l *lone) acquiredJournal() bool { return l.lost.Load() != nil }
+func (l *lone) acquiredJournal() bool { return l.gotLease() }
 
-func (l *lone) holdsJournal() bool { return l.lost.Load() != nil && !l.leaseLost() }
+func (l *lone) holdsJournal() bool { return l.gotLease() && !l.leaseLost() }
 
 func (l *lone) close() error {
 	if l.journal == nil {

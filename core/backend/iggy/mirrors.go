@@ -142,7 +142,9 @@ func (m mirrors) alterTopic(ctx context.Context, id uuid.UUID, change func(map[s
 	// A promotion may have failed after its first step. Its retry then changes no config, but must still take the
 	// second step. So any request that changes nothing in a batch topic, which every mirror is, counts as such a retry.
 	repeated := after.Config.BatchFormat && maps.Equal(before.Overrides, after.Overrides)
-	if err != nil || after.Config.MirrorSource != "" || before.Config.MirrorSource == "" && !repeated {
+	wasMirror, isMirror := before.Config.MirrorSource != "", after.Config.MirrorSource != ""
+	promoted := !isMirror && (wasMirror || repeated)
+	if err != nil || !promoted {
 		return err
 	}
 	if err := m.settle(ctx, after); err != nil {

@@ -95,14 +95,27 @@ func (s *Store) Following() bool {
 	if !s.cfg.Standby || s.state.Load() != stateNew || s.mode.excluded() != nil {
 		return false
 	}
-	_, following := s.follower.Owner(s.cfg.leaseTime())
-	return following && s.opts.relay.Settled() || (s.mode.acquiredJournal() || s.lost.Load() != nil) && !s.LeaseLost()
+	return s.standingBy() || s.takingOver()
+}
+
+// standingBy reports whether the store has read the journal to its end within the last lease time. If it relays clients
+// to the active gateway, it must also have opened the ports for that, or have found that it cannot.
+func (s *Store) standingBy() bool {
+	_, upToDate := s.follower.Owner(s.cfg.leaseTime())
+	return upToDate && s.opts.relay.Settled()
+}
+
+// takingOver reports whether a store that is still starting has got a lease, that of the journal or of a member, and
+// has not lost it. The holder of the journal no longer follows it, so standingBy becomes false during a long start.
+func (s *Store) takingOver() bool {
+	gotLease := s.mode.acquiredJournal() || s.gotLease()
+	return gotLease && !s.LeaseLost()
 }
 
 // notStarted returns an error that explains why Start has not returned yet.
 func (s *Store) notStarted() error {
 	owner, following := s.follower.Owner(s.cfg.leaseTime())
-	if !following || s.lost.Load() != nil {
+	if !following || s.gotLease() {
 		return fmt.Errorf("waiting for the Iggy server at %s, or loading metadata from it", s.cfg.Address)
 	}
 	if err := s.mode.excluded(); err != nil {
@@ -132,7 +145,8 @@ func (s *Store) registerRole() error {
 			Namespace: "kafka_gateway", Name: "role", ConstLabels: prometheus.Labels{"role": role},
 			Help: "1 for the gateway's current role, active or standby, and 0 for the other. Present with iggy.standby.",
 		}, func() float64 {
-			if (s.serving() == nil) == active {
+			isActive := s.serving() == nil
+			if isActive == active {
 				return 1
 			}
 			return 0

@@ -149,13 +149,13 @@ func (a *assigner) decide(steps []step) ([]journal.Change, error) {
 	changes := make([]journal.Change, 0, len(steps)+2)
 	for _, s := range steps {
 		next, assigned := protocol.ReadAssignment(a.Journal, s.partition)
-		_, led := members[next.Incarnation]
+		_, hasLeader := members[next.Incarnation]
 		switch {
 		case next != s.from || !a.topics.exists(s.partition.Topic):
 			return nil, errOutdated
 		case s.to == uuid.Nil:
 			next.Releasing = true
-		case led || !members[s.to].Eligible():
+		case hasLeader || !members[s.to].Eligible():
 			return nil, errOutdated
 		default:
 			// A new partition starts at the highest leader epoch so far, because clients may remember the epochs of a
@@ -177,7 +177,8 @@ func (a *assigner) decide(steps []step) ([]journal.Change, error) {
 // removing the topic's other keys. Once the topic's entry is gone, the controller stores no more of them, so one sweep
 // is enough.
 func (a *assigner) sweep(ctx context.Context) error {
-	for a.deleted = append(a.deleted, a.topics.takeDeleted()...); len(a.deleted) > 0; a.deleted = a.deleted[1:] {
+	a.deleted = append(a.deleted, a.topics.takeDeleted()...)
+	for len(a.deleted) > 0 {
 		id := a.deleted[0]
 		content, _ := a.feed.latest()
 		for changes := range slices.Chunk(metastore.TopicDeletions(content, id), metastore.MaxChanges) {
@@ -191,6 +192,7 @@ func (a *assigner) sweep(ctx context.Context) error {
 				return err
 			}
 		}
+		a.deleted = a.deleted[1:] // only now, so that the next round tries again after an error
 	}
 	return nil
 }

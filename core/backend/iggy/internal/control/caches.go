@@ -48,7 +48,8 @@ func (c *Controller) snapshot(ctx context.Context, r protocol.SnapshotRequest) (
 			return protocol.ErrBehind
 		}
 		page.Position = s.snapshotAt
-		if page.Pairs, page.Next = protocol.Page(s.snapshot, r.From, responseBytes); page.Next == "" {
+		page.Pairs, page.Next = protocol.Page(s.snapshot, r.From, responseBytes)
+		if page.Next == "" {
 			s.snapshot = nil
 		}
 		return nil

@@ -61,8 +61,8 @@ func (c *Controller) commit(ctx context.Context, r protocol.CommitRequest) (prot
 func (c *Controller) permitted(m protocol.Member, commit []protocol.Change) ([]journal.Change, error) {
 	changes := make([]journal.Change, 0, len(commit))
 	for _, change := range commit {
-		if key := change.Key; protocol.IsLeadership(key) || key == metastore.KeyTerm || key == metastore.KeyEpoch || key == metastore.KeyRevision {
-			return nil, fmt.Errorf("%w: only the controller changes journal key %q", backend.ErrNotController, key)
+		if controllerOnly(change.Key) {
+			return nil, fmt.Errorf("%w: only the controller changes journal key %q", backend.ErrNotController, change.Key)
 		}
 		p, ofTopic := metastore.SplitTopicKey(change.Key)
 		if ofTopic && !c.topics.exists(p.Topic) {
@@ -76,6 +76,12 @@ func (c *Controller) permitted(m protocol.Member, commit []protocol.Change) ([]j
 		changes = append(changes, change.Journal())
 	}
 	return changes, nil
+}
+
+// controllerOnly reports whether only the controller may change a key.
+func controllerOnly(key string) bool {
+	isCounter := key == metastore.KeyTerm || key == metastore.KeyEpoch || key == metastore.KeyRevision
+	return isCounter || protocol.IsLeadership(key)
 }
 
 // named returns the assignments of the request's partitions, if the caller still leads them in the given terms.

@@ -50,9 +50,11 @@ func (f *feed) append(commit []journal.Change) (leadership bool) {
 	protocol.Apply(f.content, changes)
 	f.position++
 	f.backlog = append(f.backlog, changes)
-	for f.bytes += protocol.Size(changes...); f.bytes > backlogBytes && len(f.backlog) > 1; f.backlog = f.backlog[1:] {
+	f.bytes += protocol.Size(changes...)
+	for f.bytes > backlogBytes && len(f.backlog) > 1 {
 		f.bytes -= protocol.Size(f.backlog[0]...)
 		f.backlog[0] = nil
+		f.backlog = f.backlog[1:]
 	}
 	return leadership
 }
@@ -83,7 +85,8 @@ func (f *feed) after(position protocol.Position) (protocol.FetchResponse, error)
 	for _, commit := range f.backlog[kept-(f.position-position):] {
 		response.Changes = append(response.Changes, commit...)
 		response.Position++
-		if size += protocol.Size(commit...); size >= responseBytes {
+		size += protocol.Size(commit...)
+		if size >= responseBytes {
 			break
 		}
 	}

@@ -30,8 +30,7 @@ func (c *Controller) monitor(ctx context.Context) {
 		case <-ticker.C:
 		case <-c.probed:
 		}
-		// If the controller itself has had to wait for Iggy, members could not renew their leases, and are not to
-		// blame.
+		// If the controller itself has had to wait for Iggy, that may have delayed renewals. Members are not to blame.
 		stalled := c.Journal.Current(ctx) != nil || time.Since(ticked) > lease.Grace(c.cfg.LeaseTime)
 		content, _ := c.feed.latest()
 		removable := false

@@ -112,67 +112,104 @@ func (p *planner) reopen(id uuid.UUID) {
 // place returns the steps for the open topics, and settles those that need none. Unless allOpen is set, it returns no
 // steps and even=false if the load cannot be made even by moving only their partitions.
 func (p *planner) place(view journal.View, allOpen bool) (steps []step, even bool) {
-	all := protocol.ReadMembers(view)
-	members := protocol.ByIncarnation(all)
-	eligible := slices.DeleteFunc(all, func(m protocol.Member) bool { return !m.Eligible() })
 	maps.DeleteFunc(p.open, func(id uuid.UUID, _ bool) bool { return !p.exists(id) })
-	ids := slices.SortedFunc(maps.Keys(p.open), func(a, b uuid.UUID) int { return bytes.Compare(a[:], b[:]) })
-
-	releasing := map[uuid.UUID]int{}
-	topics, current := make([][]protocol.Assignment, len(ids)), make([][]int, len(ids))
-	gateway := func(incarnation uuid.UUID) int {
-		return slices.IndexFunc(eligible, func(m protocol.Member) bool { return m.Incarnation == incarnation })
-	}
-	pins := map[backend.Partition]int{}
-	for partition := range protocol.Chosen(view) {
-		node, _ := protocol.ChosenLeader(view, members, partition)
-		if g := slices.IndexFunc(eligible, func(m protocol.Member) bool { return m.Node == node }); g >= 0 {
-			pins[partition] = g
-		}
-	}
-	var pinned []placement.Slot
-	for t, id := range ids {
-		topics[t] = readTopic(view, id, p.counts[id])
-		current[t] = slices.Repeat([]int{placement.None}, len(topics[t]))
-		for i, a := range topics[t] {
-			if a.Releasing {
-				releasing[a.Incarnation]++
-			} else if g := gateway(a.Incarnation); g >= 0 {
-				current[t][i] = g
-			}
-			if g, ok := pins[backend.Partition{Topic: id, Index: int32(i)}]; ok { // #nosec G115 -- below an int32 count
-				current[t][i], pinned = g, append(pinned, placement.Slot{Topic: t, Index: i})
-			}
-		}
-	}
-	var placed [][]int
+	l := readLayout(view, p.open, p.counts)
+	var intended [][]int
 	if allOpen {
-		placed, p.load = placement.Place(len(eligible), current, pinned...), make([]int, len(eligible))
-	} else if placed, even = placement.PlaceBeside(p.load, current, pinned...); !even {
-		return nil, false
-	}
-	for t, leaders := range placed {
-		staying := 0
-		for i, leader := range leaders {
-			s := step{partition: backend.Partition{Topic: ids[t], Index: int32(i)}, from: topics[t][i]} // #nosec G115 -- below an int32 count
-			_, led := members[s.from.Incarnation]
-			switch {
-			case s.from.Releasing && led:
-			case leader != placement.None && eligible[leader].Incarnation == s.from.Incarnation:
-				staying++
-			case !led && leader != placement.None:
-				s.to = eligible[leader].Incarnation
-				steps = append(steps, s)
-			case led && releasing[s.from.Incarnation] < maxReleasing:
-				releasing[s.from.Incarnation]++
-				steps = append(steps, s)
-			}
+		intended = placement.Place(len(l.eligible), l.leaders, l.pinned...)
+		p.load = make([]int, len(l.eligible))
+	} else {
+		intended, even = placement.PlaceBeside(p.load, l.leaders, l.pinned...)
+		if !even {
+			return nil, false
 		}
-		if staying == len(leaders) {
-			p.settle(ids[t], leaders)
+	}
+	for t, leaders := range intended {
+		var inPlace bool
+		steps, inPlace = l.appendSteps(steps, t, leaders)
+		if inPlace {
+			p.settle(l.topics[t], leaders)
 		}
 	}
 	return steps, true
+}
+
+// layout is where the partitions of the open topics are now.
+type layout struct {
+	members  map[uuid.UUID]protocol.Member // all, by incarnation
+	eligible []protocol.Member             // in the order of their node IDs
+	topics   []uuid.UUID                   // sorted
+	// assignments and leaders are indexed by a topic's place in topics, and then by partition. A leader is an index
+	// into eligible, or placement.None. For a pinned partition, it is the chosen leader instead of the present one.
+	assignments [][]protocol.Assignment
+	leaders     [][]int
+	pinned      []placement.Slot
+	// releasing counts the partitions that each member has been asked to release, or will be by the steps so far.
+	releasing map[uuid.UUID]int
+}
+
+// readLayout reads the layout of the open topics. counts has their numbers of partitions.
+func readLayout(view journal.View, open map[uuid.UUID]bool, counts map[uuid.UUID]int32) *layout {
+	all := protocol.ReadMembers(view)
+	l := &layout{members: protocol.ByIncarnation(all), releasing: map[uuid.UUID]int{}}
+	l.eligible = slices.DeleteFunc(all, func(m protocol.Member) bool { return !m.Eligible() })
+	l.topics = slices.SortedFunc(maps.Keys(open), func(a, b uuid.UUID) int { return bytes.Compare(a[:], b[:]) })
+	l.assignments, l.leaders = make([][]protocol.Assignment, len(l.topics)), make([][]int, len(l.topics))
+	pins := l.readPins(view)
+	for t, id := range l.topics {
+		l.assignments[t] = readTopic(view, id, counts[id])
+		l.leaders[t] = slices.Repeat([]int{placement.None}, len(l.assignments[t]))
+		for i, a := range l.assignments[t] {
+			isLeader := func(m protocol.Member) bool { return m.Incarnation == a.Incarnation }
+			if a.Releasing {
+				l.releasing[a.Incarnation]++
+			} else if g := slices.IndexFunc(l.eligible, isLeader); g >= 0 {
+				l.leaders[t][i] = g
+			}
+			if g, ok := pins[backend.Partition{Topic: id, Index: int32(i)}]; ok { // #nosec G115 -- below an int32 count
+				l.leaders[t][i] = g
+				l.pinned = append(l.pinned, placement.Slot{Topic: t, Index: i})
+			}
+		}
+	}
+	return l
+}
+
+// readPins returns the leaders that an operator has chosen, as indexes into l.eligible. It leaves out a partition whose
+// chosen node is not eligible.
+func (l *layout) readPins(view journal.View) map[backend.Partition]int {
+	pins := map[backend.Partition]int{}
+	for partition := range protocol.Chosen(view) {
+		node, _ := protocol.ChosenLeader(view, l.members, partition)
+		if g := slices.IndexFunc(l.eligible, func(m protocol.Member) bool { return m.Node == node }); g >= 0 {
+			pins[partition] = g
+		}
+	}
+	return pins
+}
+
+// appendSteps appends the steps that bring the partitions of topic t closer to their intended leaders. inPlace is true
+// if all of them are there already.
+func (l *layout) appendSteps(steps []step, t int, intended []int) (_ []step, inPlace bool) {
+	staying := 0
+	for i, leader := range intended {
+		now := l.assignments[t][i]
+		s := step{partition: backend.Partition{Topic: l.topics[t], Index: int32(i)}, from: now} // #nosec G115 -- below an int32 count
+		_, hasLeader := l.members[now.Incarnation]
+		switch {
+		case now.Releasing && hasLeader:
+			// The leader has yet to release it.
+		case leader != placement.None && l.eligible[leader].Incarnation == now.Incarnation:
+			staying++
+		case !hasLeader && leader != placement.None: // it is free, so assign it
+			s.to = l.eligible[leader].Incarnation
+			steps = append(steps, s)
+		case hasLeader && l.releasing[now.Incarnation] < maxReleasing: // it has the wrong leader, so ask for its release
+			l.releasing[now.Incarnation]++
+			steps = append(steps, s)
+		}
+	}
+	return steps, staying == len(intended)
 }
 
 // settle marks a topic as settled. leaders has the index of each partition's leader.

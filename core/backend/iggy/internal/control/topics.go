@@ -75,7 +75,8 @@ func (s *topicSet) remove(key string) {
 		return
 	}
 	delete(s.byKey, key)
-	if s.entries[id]--; s.entries[id] == 0 {
+	s.entries[id]--
+	if s.entries[id] == 0 {
 		delete(s.entries, id)
 		s.deleted[id] = true
 	}

@@ -162,7 +162,10 @@ func Decode(b []byte) (List, error) {
 		positions, m := binary.Uvarint(b[max(n, 0):])
 		last := l.Latest()
 		f := Fence{last.Epoch + Epoch(epochs), last.Position + message.Position(positions)}
-		if n <= 0 || m <= 0 || f.Epoch <= last.Epoch || positions > uint64(math.MaxInt64-last.Position) || positions == 0 && len(l) > 0 {
+		decoded := n > 0 && m > 0
+		overflows := positions > uint64(math.MaxInt64-last.Position)
+		rises := f.Epoch > last.Epoch && (positions > 0 || len(l) == 0) // the first fence may be at position 0
+		if !decoded || overflows || !rises {
 			return nil, errCorrupt
 		}
 		l, b = append(l, f), b[n+m:]

@@ -207,8 +207,8 @@ type guardedSegments struct {
 	guard guard
 }
 
-// DeleteSegments ignores the cancellation by a handover, because Iggy may still execute a canceled request. It returns
-// only when the request can no longer take effect, or the caller's own ctx ends.
+// DeleteSegments ignores the cancellation by a handover, because Iggy may still execute a canceled request. If the
+// request gets no response, it waits for it to be settled, for as long as the caller's own ctx allows.
 func (g guardedSegments) DeleteSegments(ctx context.Context, t driver.Topic, partition, count uint32) error {
 	return g.guard.exclusive(ctx, func(context.Context) error {
 		err := g.Segments.DeleteSegments(ctx, t, partition, count)

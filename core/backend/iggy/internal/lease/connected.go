@@ -32,8 +32,11 @@ func UnlessSameRun(server driver.Driver, prove func(context.Context) error) func
 	var proved atomic.Pointer[string]
 	return func(ctx context.Context) error {
 		run, err := driver.RunID(ctx, server)
-		if last := proved.Load(); err != nil || run != "" && last != nil && *last == run {
+		if err != nil {
 			return err
+		}
+		if last := proved.Load(); run != "" && last != nil && *last == run {
+			return nil
 		}
 		if err := prove(ctx); err != nil {
 			return err

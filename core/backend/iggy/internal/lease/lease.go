@@ -128,7 +128,11 @@ func (m *moment) load() time.Time {
 
 func (m *moment) advance(to time.Time) {
 	for {
-		if last := m.at.Load(); last != nil && !to.After(*last) || m.at.CompareAndSwap(last, &to) {
+		last := m.at.Load()
+		if last != nil && !to.After(*last) {
+			return
+		}
+		if m.at.CompareAndSwap(last, &to) {
 			return
 		}
 	}

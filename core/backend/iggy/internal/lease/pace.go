@@ -69,7 +69,9 @@ func (p *Pace) slowest(now time.Time, period time.Duration) (first, second time.
 // slow takeover. With a lease time of 10 s, the graces are 1.25 s, 2.5 s, 5 s, 7.5 s and 9 s. Writes of 1 s need 2.8 s,
 // and get 5 s.
 func (p *Pace) Grace(now time.Time, usual, leaseTime time.Duration) time.Duration {
-	grace, needed := usual, p.Expected(now, leaseTime/2)*5/2+usual/4
+	write := p.Expected(now, leaseTime/2)
+	needed := write*5/2 + usual/4 // two writes, and a margin for the pause and for the part that is not usable
+	grace := usual
 	for 0 < grace && grace < needed {
 		grace += min(grace, leaseTime/4)
 	}

@@ -114,7 +114,8 @@ func (s *Standby) Polled(now, since time.Time, owner Owner, result PollResult) S
 	case owner.Last != s.owner.Last: // the owner has written a record
 		s.silence, s.leasedUntil = silence{}, time.Time{}
 	case result == Complete:
-		s.length += min(now.Sub(since), max(owner.Duration/maxPollShare, owner.Grace/maxPollGraceShare)+PollInterval)
+		longestPoll := max(owner.Duration/maxPollShare, owner.Grace/maxPollGraceShare) + PollInterval
+		s.length += min(now.Sub(since), longestPoll)
 	default:
 		s.outage = true
 	}
@@ -131,7 +132,8 @@ func (s *Standby) Polled(now, since time.Time, owner Owner, result PollResult) S
 // owner has written since. Checked reports whether the host should poll at once, because a claim is likely.
 func (s *Standby) Checked(last uint64, found Finding) (hurry bool) {
 	if s.checking && last == s.owner.Last {
-		s.checking, s.gone = false, found == Dead || found == Disconnected && !s.outage
+		s.checking = false
+		s.gone = found == Dead || (found == Disconnected && !s.outage)
 	}
 	return s.gone
 }
@@ -140,13 +142,12 @@ func (s *Standby) Checked(last uint64, found Finding) (hurry bool) {
 // Check only tells whether an early takeover is worth its cost.
 func (s *Standby) decide() StandbyAction {
 	o := s.owner
-	vacant, graceOver := o.Stopped, o.Grace > 0 && s.length >= o.Grace
-	switch {
-	case graceOver:
-		vacant = vacant || s.gone || s.length >= Usable(o.Duration)
-	case o.Grace <= 0:
-		vacant = vacant || s.length >= o.Duration
-	}
+	hasGrace := o.Grace > 0
+	graceOver := hasGrace && s.length >= o.Grace
+	crashed := graceOver && s.gone
+	leaseNearlyOver := graceOver && s.length >= Usable(o.Duration)
+	leaseOver := !hasGrace && s.length >= o.Duration // such an owner acts for the whole duration
+	vacant := o.Stopped || crashed || leaseNearlyOver || leaseOver
 	switch {
 	case vacant && !s.polled.Before(s.leasedUntil):
 		return s.claimOrYield()

@@ -55,25 +55,33 @@ func (w *accessWatch) run(ctx context.Context) {
 // for entrysync.MaxStale by the next check. It is false if there are no ACLs and no users.
 func (w *accessWatch) outdated() bool {
 	w.advance(w.lease.Granted())
-	if time.Since(w.current) < entrysync.MaxStale/4 {
+	if time.Since(w.current) < entrysync.MaxStale/4 { // renewals are arriving, so spare the comparison
 		return false
 	}
-	used, same, read := false, true, time.Now()
+	used, same, read := w.compare()
+	if same {
+		w.advance(read)
+	}
+	return used && time.Since(w.current) >= entrysync.MaxStale-accessInterval
+}
+
+// compare compares the cached ACLs and users with those that the follower has read from Iggy. used is false if neither
+// has any. read is a time up to which the follower has read the journal.
+func (w *accessWatch) compare() (used, same bool, read time.Time) {
+	same, read = true, time.Now()
 	for _, kind := range []string{format.KindACL, format.KindSCRAM} {
 		prefix := metastore.EntryPrefix(kind)
 		pairs, at := w.follower.Scan(prefix)
 		stored, cached := maps.Collect(pairs), maps.Collect(w.cache.Scan(prefix))
 		delete(stored, fakeSecret)
 		delete(cached, fakeSecret)
-		used, same = used || len(stored)+len(cached) > 0, same && maps.EqualFunc(stored, cached, bytes.Equal)
+		used = used || len(stored)+len(cached) > 0
+		same = same && maps.EqualFunc(stored, cached, bytes.Equal)
 		if at.Before(read) {
 			read = at
 		}
 	}
-	if same {
-		w.advance(read)
-	}
-	return used && time.Since(w.current) >= entrysync.MaxStale-accessInterval
+	return used, same, read
 }
 
 func (w *accessWatch) advance(to time.Time) {

@@ -88,10 +88,11 @@ func (m *Member) loadSnapshot(ctx context.Context, from *controller) (err error)
 func (m *Member) keepLease(ctx context.Context) {
 	interval := min(m.lease.grace/leases.RenewalsPerGrace, entrysync.MaxStale/2)
 	var (
-		asked   *controller // has granted nothing since waiting; nil after a grant
-		waiting time.Time
+		asked          *controller // has been asked since waitingSince without a grant; nil after a grant
+		waitingSince   time.Time
+		wasUnreachable bool
 	)
-	for wait, unreachable := interval, error(nil); ; {
+	for wait := interval; ; {
 		select {
 		case <-time.After(wait):
 		case <-ctx.Done():
@@ -101,19 +102,21 @@ func (m *Member) keepLease(ctx context.Context) {
 			return
 		}
 		if to := m.client.source(); to != asked || to == nil {
-			asked, waiting = to, time.Now()
+			asked, waitingSince = to, time.Now()
 		}
 		began := time.Now()
 		attempt, cancel := context.WithTimeout(ctx, m.cfg.LeaseTime/2)
-		err := m.renew(attempt, false, time.Since(waiting))
-		if cancel(); err == nil {
+		err := m.renew(attempt, false, time.Since(waitingSince))
+		cancel()
+		if err == nil {
 			asked = nil
 		}
 		m.failures.report(err)
-		reported := unreachable != nil
-		if unreachable = m.Unreachable(); unreachable != nil && !reported {
+		unreachable := m.Unreachable()
+		if unreachable != nil && !wasUnreachable {
 			m.log.Warn(unreachable.Error())
 		}
+		wasUnreachable = unreachable != nil
 		wait = interval - time.Since(began)
 		if err != nil {
 			wait = min(interval, retryInterval)

@@ -98,8 +98,12 @@ func (l *lease) observe(at time.Time, listed bool) {
 // more than two graces after the last grant, there was probably no controller, and a slow takeover is under way. The
 // member then waits for up to one more duration.
 func (l *lease) renewable() bool {
-	at := l.listed.Load()
-	return at != nil && !l.delisted.Load() && at.Sub(l.Granted()) > 2*l.grace && l.GrantedWithin(2*l.duration)
+	listedAt := l.listed.Load()
+	if listedAt == nil || l.delisted.Load() {
+		return false
+	}
+	controllerMissing := listedAt.Sub(l.Granted()) > 2*l.grace
+	return controllerMissing && l.GrantedWithin(2*l.duration)
 }
 
 // check returns why the lease has ended, or nil. It first ends a lapsed lease that is not renewable.

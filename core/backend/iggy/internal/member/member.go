@@ -86,7 +86,11 @@ type Member struct {
 // New returns a new incarnation, which does nothing before Join or Promote.
 func New(cfg Config, deps Deps) *Member {
 	self := protocol.Header{Node: cfg.NodeID, Incarnation: cfg.Incarnation}
-	m := &Member{cfg: cfg, log: deps.Log, tasks: tasks.New(), lease: newLease(leaseFactor*cfg.LeaseTime, leases.Grace(cfg.LeaseTime), deps.Log), cache: newCache(self, deps.Changed)}
+	m := &Member{
+		cfg: cfg, log: deps.Log, tasks: tasks.New(),
+		lease: newLease(leaseFactor*cfg.LeaseTime, leases.Grace(cfg.LeaseTime), deps.Log),
+		cache: newCache(self, deps.Changed),
+	}
 	m.client = &client{
 		self: self, peers: deps.Peers, timeout: cfg.LeaseTime, lease: m.lease, cache: m.cache,
 		locator: &locator{follower: deps.Follower, maxLag: cfg.LeaseTime},
@@ -270,7 +274,8 @@ func (m *Member) Close(ctx context.Context) {
 		if to == nil {
 			return
 		}
-		if _, err := protocol.Quit.Call(ctx, m.client.peers, to.address, m.client.header(to)); err == nil || lost || m.lease.promoted() {
+		_, err := protocol.Quit.Call(ctx, m.client.peers, to.address, m.client.header(to))
+		if err == nil || lost || m.lease.promoted() {
 			// A promoted member need not retry either, because the next controller removes its predecessor at once.
 			return
 		}

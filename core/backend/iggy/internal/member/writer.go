@@ -151,14 +151,18 @@ func (w *writer) perform(ctx context.Context, first *operation) (next *operation
 		return nil
 	}
 	batch, commits := []*operation{first}, [][]protocol.Change{first.commit}
-	for size := protocol.Size(first.commit...); ; {
-		if next = w.waiting(); next == nil || next.alone != nil {
+	size := protocol.Size(first.commit...)
+	for {
+		next = w.waiting()
+		if next == nil || next.alone != nil {
 			break
 		}
-		if size += protocol.Size(next.commit...); size > batchBytes {
+		size += protocol.Size(next.commit...)
+		if size > batchBytes {
 			break
 		}
-		batch, commits = append(batch, next), append(commits, next.commit)
+		batch = append(batch, next)
+		commits = append(commits, next.commit)
 	}
 	refused, err := w.commit(ctx, commits...)
 	for i, op := range batch {

@@ -66,7 +66,8 @@ func ReadCleanup(view journal.View, p backend.Partition) (c Cleanup) {
 func CleanupChanges(view journal.View, p backend.Partition, change func(*Cleanup)) []journal.Change {
 	before := ReadCleanup(view, p)
 	after := before
-	if change(&after); after == before {
+	change(&after)
+	if after == before {
 		return nil
 	}
 	value, _ := json.Marshal(after) // all fields encode

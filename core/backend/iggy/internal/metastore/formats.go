@@ -49,8 +49,9 @@ func CheckFormat(key string, value []byte) error {
 		return format.CheckEntry(entryKind, name, value)
 	}
 	f, ok := formats[kind+"/"]
-	if at := len(uuid.UUID{}) + 4; kind+"/" == KeyIncarnation && len(rest) > at {
-		f, ok = suffixFormats[rest[at:at+1]]
+	const suffixAt = len(uuid.UUID{}) + 4 // after the topic and the partition
+	if kind+"/" == KeyIncarnation && len(rest) > suffixAt {
+		f, ok = suffixFormats[rest[suffixAt:suffixAt+1]]
 	}
 	if ok && !raisesVersion(key) {
 		if err := f.Check(value); err != nil {

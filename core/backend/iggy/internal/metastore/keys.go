@@ -65,7 +65,11 @@ const (
 
 // topicPrefixes are the prefixes that a topic id follows. All keys under them are removed
 // with their topic.
-var topicPrefixes = []string{KeyDescription, KeyConfigs, KeyFormat, KeyManaged, KeyEnvelopes, KeyCompacted, KeyEnd, KeyIncarnation, KeyStart, KeySkew, KeyProfile, KeyDiscarded, KeyFences, KeyHistory, KeyFailedSend, KeyAborted, KeyTransactions, KeyAssignment, KeyChoice, KeyPin}
+var topicPrefixes = []string{
+	KeyDescription, KeyConfigs, KeyFormat, KeyManaged, KeyEnvelopes, KeyCompacted, KeyEnd, KeyIncarnation,
+	KeyStart, KeySkew, KeyProfile, KeyDiscarded, KeyFences, KeyHistory, KeyFailedSend, KeyAborted, KeyTransactions,
+	KeyAssignment, KeyChoice, KeyPin,
+}
 
 // TopicKey returns the key of a topic's value. It is also the prefix of its PartitionKeys.
 func TopicKey(prefix string, id uuid.UUID) string { return prefix + string(id[:]) }

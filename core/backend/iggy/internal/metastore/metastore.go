@@ -102,12 +102,7 @@ func Deletions(view journal.View, prefixes ...string) (changes []journal.Change)
 // backend.ErrOutcomeUnknown, because some of the changes have been made.
 func inChunks(changes []journal.Change, commit func([]journal.Change) error) error {
 	for begun := false; len(changes) > 0; begun = true {
-		n := 0
-		for size := 0; n < min(len(changes), MaxChanges); n++ {
-			if size += len(changes[n].Key) + len(changes[n].Value); n > 0 && size > MaxChangeBytes {
-				break
-			}
-		}
+		n := chunkLength(changes)
 		if err := commit(changes[:n]); err != nil && begun {
 			return fmt.Errorf("%w: only some changes were made: %v", backend.ErrOutcomeUnknown, err)
 		} else if err != nil {
@@ -116,6 +111,18 @@ func inChunks(changes []journal.Change, commit func([]journal.Change) error) err
 		changes = changes[n:]
 	}
 	return nil
+}
+
+// chunkLength returns how many of the first changes fit into one commit. The first always does.
+func chunkLength(changes []journal.Change) int {
+	limit, size := min(len(changes), MaxChanges), 0
+	for n, c := range changes[:limit] {
+		size += len(c.Key) + len(c.Value)
+		if n > 0 && size > MaxChangeBytes {
+			return n
+		}
+	}
+	return limit
 }
 
 // Number returns the value of a key that SetNumber wrote, or 0 if there is none.
