@@ -21,8 +21,8 @@ import (
 	"github.com/iggykafka/gateway/core/topicconfig"
 )
 
-// Stream is the key that must agree even with a gateway that has stopped: with another value, the
-// holder of the journal hides all topics, and stores new records where the others never look.
+// Stream is the one key that must agree even with the settings of a gateway that has stopped. A gateway with
+// another value would hide all existing topics, and store new records where the others never look.
 const Stream = "iggy.stream"
 
 // Required are the keys that must agree among running gateways. With any other value, the same
@@ -39,7 +39,7 @@ func (d Difference) String() string {
 	return fmt.Sprintf("%s is %.200q here and %.200q there", d.Key, d.Here, d.There)
 }
 
-// implied has how the releases behave that do not know a key.
+// implied has, for a key that older releases do not store, the value that matches their behavior.
 var implied = Settings{"iggy.format": topicconfig.FormatRecord}
 
 // Compare returns the differences, sorted by key. It leaves out the keys that only one side has,
@@ -77,14 +77,14 @@ type Gate struct {
 	Accepted []string
 	// Shared is true if the gateway expects others.
 	Shared bool
-	// Admitted becomes true once the gateway is part of the deployment. From then on, only Stream
-	// stops it, because a later difference is that of the other gateway.
+	// Admitted becomes true once the gateway is part of the deployment. From then on, only a difference in
+	// Stream stops it, because any other difference was introduced by a gateway that came later.
 	Admitted *atomic.Bool
 	Log      *zap.Logger
 
 	mu       sync.Mutex
-	compared uuid.UUID // the running holder that has passed
-	warned   uuid.UUID // the running holder without settings that has been compared
+	compared uuid.UUID // the running holder with whose settings this gateway has been admitted
+	warned   uuid.UUID // the running holder without stored settings about which this gateway has warned
 }
 
 // Admit implements journal.Gate. Its error is a Conflict.
@@ -99,7 +99,7 @@ func (g *Gate) Admit(view journal.View, running uuid.UUID) error {
 		if err := g.checkTopics(view, running != uuid.Nil); err != nil || running == uuid.Nil {
 			return err
 		}
-		if g.warned != running { // its settings may still arrive, so it has not passed
+		if g.warned != running { // the holder may still store settings, so g.compared stays unset
 			g.warned = running
 			g.warn(g.Settings.Compare(nil))
 		}
@@ -128,7 +128,8 @@ func (g *Gate) warn(differences []Difference) {
 	}
 }
 
-// Refuses reports whether a difference in a key stops the gateway. live is true if the other one runs.
+// Refuses reports whether a difference in a key stops the gateway. live is true if the gateway
+// with the other value is running.
 func (g *Gate) Refuses(key string, live bool) bool {
 	accepted := slices.Contains(g.Accepted, key)
 	if key == Stream {
@@ -137,7 +138,8 @@ func (g *Gate) Refuses(key string, live bool) bool {
 	return live && !accepted && !g.Admitted.Load() && slices.Contains(Required, key)
 }
 
-// checkTopics infers the stream of a running holder that has stored no settings from its topics.
+// checkTopics checks Stream against a running holder that has stored no settings. It infers that holder's value
+// from the streams of the topics in the journal.
 func (g *Gate) checkTopics(view journal.View, live bool) error {
 	if !live || slices.Contains(g.Accepted, Stream) {
 		return nil

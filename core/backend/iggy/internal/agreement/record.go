@@ -15,8 +15,8 @@ import (
 
 // record is the stored settings of a gateway, as JSON.
 type record struct {
-	// Owner is the journal's holder or the member's incarnation. With any other, the record is
-	// that of an earlier process.
+	// Owner identifies the process that has stored the record: by its ID as the journal's holder, or by its
+	// incarnation as a member. If the present holder or member has another one, the record is outdated.
 	Owner    uuid.UUID `json:"owner"`
 	Settings Settings  `json:"settings"`
 }

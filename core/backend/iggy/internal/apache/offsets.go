@@ -49,7 +49,8 @@ type offsetReader struct {
 	warnings []string
 }
 
-// searchOtherStreams finds what a forgotten topic map would otherwise hide.
+// searchOtherStreams looks for offsets in the streams that have no Kafka topics. If it finds any, the operator has
+// probably forgotten the topic map, and readTopic warns that they are left out.
 func (r *offsetReader) searchOtherStreams(ctx context.Context) error {
 	streams, err := r.server.StreamNames(ctx)
 	mapped := r.names.Streams()

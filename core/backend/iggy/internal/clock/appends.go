@@ -6,16 +6,16 @@ import (
 	"sync"
 )
 
-// Appends keeps marks at least minMarkGap ms apart, and older ones a markShare of their age. A month
-// takes fewer than 150.
+// To bound its memory, Appends thins its marks out. They are at least minMarkGap ms apart, and an older mark is
+// kept only if the gap before it is at least its age divided by markShare. A month takes fewer than 150 marks.
 const (
 	minMarkGap = 1000
 	markShare  = 8
 )
 
-// Appends remembers when the gateway wrote to a partition, by its own clock. That proves records
-// young where the append times mislead: when the server's clock has been set forward since, or the
-// nodes of a cluster disagree. The zero value is empty. It is safe for concurrent use.
+// Appends remembers when the gateway wrote to a partition, by its own clock. The server's append times can make
+// records look older than they are, if its clock has been set forward since, or the nodes of a cluster disagree.
+// The gateway's own notes then prove that the records are young. The zero value is empty. It is safe for concurrent use.
 type Appends struct {
 	mu    sync.Mutex
 	marks []mark // ascending

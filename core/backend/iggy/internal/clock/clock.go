@@ -9,10 +9,10 @@ import (
 const (
 	// Interval is the time between two calls of Sync, and the longest between two journal writes.
 	Interval = 5 * time.Second
-	// negligible is a skew that needs no confirmation.
+	// negligible is the skew below which the estimate is reliable at once; see Clock.Reliable.
 	negligible = 2 * time.Second
-	// A clock stands still if it advances by less than this share of the time. Iggy then adds 1 µs
-	// for each write.
+	// The server's clock counts as standing still if it advances by less than the elapsed time divided by
+	// stalledShare. It never stops entirely, because Iggy adds 1 µs for each write.
 	stalledShare = 50
 	// precision hides the difference between readings of the wall clock and the monotonic one.
 	precision = 100 * time.Millisecond
@@ -29,7 +29,7 @@ type Clock struct {
 
 	mu     sync.Mutex
 	synced time.Time // when the last successful Sync began
-	write  Write
+	write  Write     // the latest write that Sync has seen
 	// at is when write was appended, by the gateway's clock. It has a monotonic reading, so setting
 	// that clock does not move the estimate of the server's time.
 	at time.Time
@@ -55,9 +55,10 @@ func (c *Clock) Sync(ctx context.Context) error {
 		c.synced = began
 	}
 	if now := c.now(); !w.Appended.Equal(c.write.Appended) || !w.Sent.Equal(c.write.Sent) {
-		// The append happened between the send and now. Take the moment that needs the least skew,
-		// so that clocks that agree have none. If the writer's clock is not ours, take now: records
-		// then seem up to an Interval younger than they are, but never older.
+		// By our clock, the append happened at some moment between the send and now. Choose the moment that
+		// implies the least skew, so that clocks that agree get none. If the send seems much older than the
+		// previous Sync, the writer's clock is not ours, so choose now. Records then seem up to an Interval
+		// younger than they are, but never older.
 		var age time.Duration
 		if w.Sent.After(c.synced.Add(-Interval)) {
 			age = max(0, min(now.Sub(w.Sent), now.Sub(w.Appended)))
@@ -107,6 +108,7 @@ func (c *Clock) Precedes(appended uint64, moment time.Time) bool {
 	return !moment.IsZero() && c.Reliable() && appended < c.before(moment)
 }
 
+// before converts a moment into the server's time in µs, and subtracts a margin for the error of the estimate.
 func (c *Clock) before(moment time.Time) uint64 {
 	return uint64(c.now().Add(c.ServerAhead() - time.Since(moment) - negligible).UnixMicro()) // #nosec G115 -- after 1970
 }

@@ -32,9 +32,9 @@ var ErrUnsaved = fmt.Errorf("%w: the Iggy server failed to write to its disk; fr
 
 // Guard knows which writes the server has failed to save. It is safe for concurrent use.
 type Guard struct {
-	// JournalUnsaved is for journal.Options.Unsaved.
+	// JournalUnsaved is true while the server has failed to save the journal; see journal.Options.Unsaved.
 	JournalUnsaved atomic.Bool
-	// ControllerUnsaved is TopicsUnsaved of the controller, among several active gateways.
+	// ControllerUnsaved is used with several active gateways. It is true while the controller reports TopicsUnsaved.
 	ControllerUnsaved atomic.Bool
 
 	log           *zap.Logger
@@ -114,8 +114,8 @@ func (g *Guard) ChangeFailed(server driver.Driver, topic string, err error) bool
 	return true
 }
 
-// restarted reports whether the server is another process than the one with the given
-// run id and connections.
+// restarted reports whether the server has restarted since it had the run ID run and we had the connections old.
+// It has not if any of those connections is still open.
 func restarted(ctx context.Context, server driver.Driver, run string, old []string) bool {
 	if slices.ContainsFunc(connections(server), func(a string) bool { return slices.Contains(old, a) }) {
 		return false

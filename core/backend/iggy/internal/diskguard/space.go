@@ -19,11 +19,13 @@ import (
 // before a copy begins, and again and again while it grows.
 
 const (
-	// A copy leaves other topics a share of the disk, but at most maxReserve. A smaller copy leaves only
-	// its own size, because it does little harm and may free much.
+	// A copy leaves a reserve for other topics: the disk's size divided by reserveShare, but at most maxReserve.
+	// A copy that is smaller than that leaves only its own size, because it does little harm and may free much.
 	reserveShare = 50
 	maxReserve   = 1 << 30
-	// Between two checks, a copy takes at most a share of what it may, so that several gateways can copy at once.
+	// After a check, a copy may write some bytes without another one, which is its credit. The credit is the spare
+	// space divided by creditShare, so that several gateways can copy at once. It is at most maxCredit, and
+	// expires after creditTime.
 	creditShare = 4
 	maxCredit   = 64 << 20
 	creditTime  = time.Second
@@ -83,7 +85,8 @@ func (m *SpaceMeter) Take(ctx context.Context, bytes int64) error {
 	return nil
 }
 
-// measure takes a disk to be unlimited if the server never shows it, as to a user without the permission read_servers.
+// measure returns the free space of Iggy's disk, and the reserve. If the server never reports its disk, as to a
+// user without the permission read_servers, the space counts as unlimited.
 func measure(ctx context.Context, server SpaceServer) (free, reserve int64, _ error) {
 	stats, err := server.Stats(ctx)
 	if driver.Code(err) == ierror.UnauthorizedCode || err == nil && stats.TotalDiskSpace == 0 {

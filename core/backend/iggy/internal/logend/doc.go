@@ -20,8 +20,8 @@
 //	[Doubted]    since then, something has hinted otherwise   polls                    Announce, Reconcile, Doubt
 //	[Lost]       the log lacks records that it has had        gets an error            Refuse
 //
-// Lost ends with Restore if the records are back, or with Truncate if somebody gives them up. Refuse also takes the
-// error of a failed attempt to measure a loss. If the lineage has none, the next response ends that state.
+// Lost ends with Restore if the records are back, or with Truncate if somebody gives them up. Refuse is also called
+// if an attempt to measure a loss has failed. If the lineage then has no loss, the next response ends the state Lost.
 //
 // In every state, a writer can keep the end from covering messages that may not stay: see Freeze, Fence and Hold.
 //

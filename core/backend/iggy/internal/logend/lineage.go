@@ -14,8 +14,8 @@ import (
 type Landmark struct {
 	Position message.Position `json:"offset"`
 	ID       uuid.UUID        `json:"id"`
-	// Appended is the server's time in µs, or 0 for a message that has not been polled. Native
-	// clients may use the same ids again.
+	// Appended is the server's time in µs, or 0 for a message that has not been polled. It is compared
+	// too, because native clients may use the same IDs again.
 	Appended uint64 `json:"appended,omitempty"`
 }
 
@@ -51,12 +51,12 @@ type Lineage struct {
 	Lost bool `json:"lost,omitempty"`
 	// FirstLost is the first lost position.
 	FirstLost message.Position `json:"from,omitempty"`
-	// NoticedAt is a time of the server in µs from before the log was first seen to end at FirstLost, or 0.
-	// Any message that replaces a lost one is appended later.
+	// NoticedAt is a time on the server's clock, in µs, at which the loss had not been noticed yet, or 0 if that
+	// is unknown. A message that was written in place of a lost one after the loss was noticed has a later time.
 	NoticedAt uint64 `json:"noticed,omitempty"`
 }
 
-// Witness returns one of the lost messages, if any is known. Last comes second, because it may be
+// Witness returns one of the lost messages, if any is known. It prefers First, because Last may be
 // from the log that has replaced the lost one.
 func (l Lineage) Witness() Landmark {
 	for _, m := range []Landmark{l.First, l.Last} {
@@ -70,7 +70,8 @@ func (l Lineage) Witness() Landmark {
 // Restored returns the lineage of a log whose lost records are back.
 func (l Lineage) Restored() Lineage { return Lineage{First: l.First, Last: l.Last} }
 
-// Truncated returns the lineage of a log that continues at an offset.
+// Truncated returns the lineage of a log whose loss is accepted, and which continues at the position end.
+// It keeps First only if that message has survived.
 func (l Lineage) Truncated(end message.Position) Lineage {
 	if l.First.Position >= end || l.Lost && l.First.Position >= l.FirstLost { // padding may have moved the end
 		return Lineage{}

@@ -8,7 +8,8 @@ import (
 
 // This file has the evidence of how long the log has been, and the events of a loss.
 
-// Proof is what the journal shows of a log besides its lineage and its tail: it has reached End, and Offset.
+// Proof is what the journal shows of a log's length, besides its lineage and its tail. The log has reached the
+// position End, and the offset Offset.
 type Proof struct {
 	End    message.Position
 	Offset int64
@@ -21,13 +22,13 @@ func (m *Machine) Reached(p Proof) (message.Position, int64) {
 	return end, max(offset, m.offsets.at(end).Offset)
 }
 
-// LoadFloor precedes the first poll.
+// LoadFloor sets the floor from what the journal shows. It is called before the first poll.
 func (m *Machine) LoadFloor(p Proof) {
 	reached, _ := m.Reached(p)
 	m.floor = max(m.End, reached)
 }
 
-// Require takes an end offset that the log has had. The next poll compares it.
+// Require records that the log has had a log end offset. If the next poll shows less, that is a loss.
 func (m *Machine) Require(offset int64) {
 	m.offsets.required = max(m.offsets.required, offset)
 	m.raiseFloor(m.offsets.minEnd(offset))
@@ -38,14 +39,14 @@ func (m *Machine) raiseFloor(end message.Position) {
 	m.ObserveDurable(end)
 }
 
-// ObserveDurable takes a position up to which Iggy has saved the log.
+// ObserveDurable records that Iggy has saved the log up to a position.
 func (m *Machine) ObserveDurable(end message.Position) { m.Durable = max(m.Durable, end) }
 
-// NextInterval ends an interval between checkpoints.
+// NextInterval is called at each checkpoint. It makes the present Durable and tail the earlier ones.
 func (m *Machine) NextInterval() { m.Earlier, m.offsets.earlier = m.Durable, m.offsets.tail }
 
-// ObserveMessages takes the first and the last of some messages that the log has. leading is true if the log begins
-// with them. Messages beyond the end do not count, as they may be unsaved.
+// ObserveMessages updates the landmarks from the first and the last of some messages that the log has. leading is
+// true if the log begins with those messages. Messages beyond the end do not count, because Iggy may not have saved them.
 func (m *Machine) ObserveMessages(truncations int, first, last Landmark, leading bool) {
 	if m.outdated(truncations) {
 		return
@@ -65,8 +66,8 @@ func (m *Machine) KeepLatest() {
 	}
 }
 
-// RecordLoss adds a loss from a position on to the lineage, and returns where all that is lost so far begins.
-// noticed is for Lineage.NoticedAt.
+// RecordLoss notes in the lineage that the messages from a position on are lost. It returns the first lost position,
+// which is lower if an earlier loss began before this one. noticed becomes Lineage.NoticedAt.
 func (m *Machine) RecordLoss(from message.Position, noticed uint64) message.Position {
 	m.KeepLatest()
 	if !m.Lineage.Lost {
@@ -77,14 +78,15 @@ func (m *Machine) RecordLoss(from message.Position, noticed uint64) message.Posi
 	return m.Lineage.FirstLost
 }
 
-// Refuse takes the error that readers get for a loss, and reports whether the log was served until now.
+// Refuse enters the state Lost, in which readers get refusal. It reports whether the log was served until now.
 func (m *Machine) Refuse(refusal error, now time.Time) (news bool) {
 	news = m.State() != Lost
 	m.Refusal, m.RefusedAt = refusal, now
 	return news
 }
 
-// RestoreUpTo limits a loss to the positions from end on, unless the lineage has changed since before.
+// RestoreUpTo records that the lost messages before end are back. It does nothing if the lineage is no longer
+// before, which is the one that the caller has checked.
 func (m *Machine) RestoreUpTo(before Lineage, end message.Position) {
 	if m.Lineage == before {
 		m.Lineage.FirstLost = end
@@ -94,7 +96,8 @@ func (m *Machine) RestoreUpTo(before Lineage, end message.Position) {
 // Restore ends a loss whose records are back.
 func (m *Machine) Restore() { m.Lineage, m.Refusal = m.Lineage.Restored(), nil }
 
-// Rewind keeps later checkpoints from storing more than the end of a truncation that is being committed.
+// Rewind is called while a truncation to end is being committed. It keeps later checkpoints from storing the old,
+// higher end again.
 func (m *Machine) Rewind(end message.Position) { m.Durable, m.Earlier = end, end }
 
 // Truncate ends a loss that is accepted. The log continues at a mark.

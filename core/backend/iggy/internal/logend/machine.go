@@ -22,21 +22,22 @@ const notHeld = math.MaxInt64
 
 // Machine is the end of one log. Its fields change only through its methods, and a copy is a snapshot.
 type Machine struct {
-	// End was right at EndAt, which is the zero time if it is unknown.
+	// End is the position after the last known message. EndAt is when that was last certain to be the log's end,
+	// or the zero time if the end is unknown.
 	End       message.Position
 	EndAt     time.Time
-	doubtedAt time.Time
+	doubtedAt time.Time // when the last sign came that the end has changed
 
 	floor message.Position
 	// Durable is the highest end that Iggy has certainly saved, which the journal may therefore demand of it.
-	// Earlier is what that was one checkpoint interval ago.
+	// Earlier is what Durable was one checkpoint interval ago.
 	Durable, Earlier message.Position
 
 	// Refusal is the error for a loss that nobody has accepted, as last seen at RefusedAt.
 	Refusal         error
 	RefusedAt       time.Time
-	TruncationCount int // accepted ones
-	// Lineage is stored in the journal. latest, the last message that is known, is not.
+	TruncationCount int // how many truncations have been accepted
+	// Lineage is stored in the journal. latest is the last known message, and is only in memory until KeepLatest.
 	Lineage Lineage
 	latest  Landmark
 
@@ -102,8 +103,9 @@ func (m *Machine) BeginPoll(now time.Time) PollStart {
 	return PollStart{Floor: m.floor, TruncationCount: m.TruncationCount, Lineage: m.Lineage, Began: now}
 }
 
-// Observe takes the end in the response to a poll, which has reached its floor. Unless it is certain, the log may
-// be longer. counts is false if a loss was found or accepted since the poll began.
+// Observe records the end that the response to a poll shows. The caller has checked that it reaches the poll's floor.
+// If certain is false, the log may be longer, so the end can advance but is not confirmed. counts is false if the
+// response was ignored, because a loss was found or accepted since the poll began.
 func (m *Machine) Observe(poll PollStart, end message.Position, certain bool) (todo Actions, counts bool) {
 	if m.outdated(poll.TruncationCount) {
 		return todo, false
@@ -125,12 +127,12 @@ func (m *Machine) Observe(poll PollStart, end message.Position, certain bool) (t
 	return todo, true
 }
 
-// outdated reports whether the results of a request that began after a number of truncations must be dropped.
+// outdated reports whether a request's results must be dropped. truncations is the TruncationCount at its beginning.
 func (m *Machine) outdated(truncations int) bool {
 	return m.TruncationCount != truncations || m.Lineage.Lost
 }
 
-// Confirm takes an end that is certain at this moment, such as that of a send, and that readers may see.
+// Confirm records an end that is certain at this moment, such as the end of a send, and that readers may see.
 func (m *Machine) Confirm(end message.Position, now time.Time) {
 	m.advance(end)
 	if end == m.End {
@@ -148,10 +150,11 @@ func (m *Machine) advance(end message.Position) (grew bool) {
 	return grew
 }
 
-// Doubt takes a sign that the end has changed.
+// Doubt records a sign that the end has changed.
 func (m *Machine) Doubt(now time.Time) { m.doubtedAt = now }
 
-// Announce takes an end that the server has announced. It wakes the consumers only if that is news.
+// Announce handles an end that the server has announced. If another writer must have caused it, the known end is
+// doubted, and the consumers wake up to poll.
 func (m *Machine) Announce(end message.Position, now time.Time) Actions {
 	if !m.Foreign(end) {
 		return Actions{}
@@ -169,8 +172,8 @@ type Report struct {
 	Changed bool
 }
 
-// News reports whether a report justifies another doubt while one is open. Otherwise that would only outdate the
-// poll that is in flight.
+// News reports whether a report justifies a new doubt while the end is already doubted. Without news, a new doubt
+// would only keep the poll in flight from confirming the end.
 func (r Report) News() bool { return r.Changed || r.Unexplained }
 
 // Reconcile doubts the end if a report contradicts it, and wakes the consumers while a poll is due. One poll may not
@@ -194,8 +197,9 @@ func (m *Machine) EndSend() Actions {
 	return todo
 }
 
-// Freeze stops the end, or lets it move again. It must stand still from the start of a send until it is known that
-// the server has saved that. Consumers would get records that can still disappear, and that would count as a loss.
+// Freeze stops the end, or lets it move again. The end must stand still from the start of a send until it is known
+// that the server has saved the messages. Otherwise consumers would get records that can still disappear, and their
+// disappearance would count as a loss.
 func (m *Machine) Freeze(frozen bool) { m.Frozen = frozen }
 
 // FreezeAt advances the end to a position, and freezes it there.

@@ -29,16 +29,16 @@ func (n Numbering) Mark(at message.Position, known message.Mark) message.Mark {
 // Tail is the last known mark of a log, as a checkpoint stores it.
 type Tail struct {
 	message.Mark
-	// Native counts the messages before it that Kafka clients do not get.
+	// Native counts the native clients' messages before the mark, which Kafka clients do not get in the batch format.
 	Native int64
 }
 
 // offsets is what a Machine knows of the offsets at the end.
 type offsets struct {
 	numbering Numbering
-	// earlier is the tail one checkpoint interval ago.
+	// tail is the last known mark, and earlier is what it was one checkpoint interval ago.
 	tail, earlier Tail
-	// loaded is the position of the checkpoint that tail began with, or 0.
+	// loaded is the position of the tail that was loaded from the journal, or 0.
 	loaded message.Position
 	// required is the highest offset of Machine.Require.
 	required int64
@@ -71,14 +71,15 @@ func (m *Machine) TailUpTo(end message.Position) Tail {
 	return m.offsets.tail
 }
 
-// TailRead reports whether the tail has moved since it was loaded. Until then, clients may have seen a higher one.
+// TailRead reports whether the tail has moved since it was loaded from the journal. Until then, it is only the last
+// checkpoint, and clients may have seen a higher offset.
 func (m *Machine) TailRead() bool { return m.offsets.tail.Position != m.offsets.loaded }
 
 // Native returns the number of native messages that the machine has been told of.
 func (m *Machine) Native() int64 { return m.offsets.tail.Native }
 
-// ObserveTail takes a mark at or before the end, with the number of native messages since the last one. proven is
-// Proof.Offset.
+// ObserveTail moves the tail to a mark at or before the end. more.Native is the number of native messages since the
+// previous tail, and proven is Proof.Offset.
 //
 // A log can be as long as ever, and still have lost records: a server drops a batch of 100, and a late send of one
 // record takes its position. So a mark is implausible if the log has had a higher offset. The floor then moves past
@@ -97,13 +98,13 @@ func (m *Machine) ObserveTail(truncations int, more Tail, proven int64) (_ Actio
 	return Actions{EnterEpoch: !m.EndAt.IsZero(), Offset: tail.Offset}, true
 }
 
-// ObserveReadable takes the last mark before a hole that hides the end of the log.
+// ObserveReadable moves the tail to the last mark that can be read, if unreadable messages hide the end of the log.
 func (m *Machine) ObserveReadable(truncations int, last message.Mark) {
 	if m.TruncationCount == truncations && last.Position > m.offsets.tail.Position {
 		m.offsets.tail.Mark = last
 	}
 }
 
-// ObserveNative takes the fact that there is a native message before the tail. ObserveTail misses those between the
-// checkpoint and the last batch of a gateway that was killed.
+// ObserveNative records that there is at least one native message before the tail. After a gateway was killed,
+// ObserveTail does not count those between its last checkpoint and its last batch.
 func (m *Machine) ObserveNative() { m.offsets.tail.Native = max(m.offsets.tail.Native, 1) }

@@ -8,12 +8,12 @@ import (
 )
 
 const (
-	// maxWitnesses is how many are spread over the retention time. The loss of records that were within that
-	// fraction of their expiry can pass for retention.
+	// maxWitnesses is how many witnesses are spread over the retention time. With 8 of them and a retention of
+	// eight hours, the loss of records that were within an hour of their expiry can pass for retention.
 	maxWitnesses = 8
 	// clockMarginMs allows for the differences between the clocks of gateways and nodes.
 	clockMarginMs = 60_000
-	// cleanerTime is how long Iggy's cleaner may go on with limits that have been raised.
+	// cleanerTime is how long Iggy's cleaner may still apply the former limits after they have been raised.
 	cleanerTime = 10 * time.Second
 )
 
@@ -25,6 +25,7 @@ type Limits struct {
 	Bytes int64 `json:"bytes,omitempty"`
 }
 
+// tighter returns the lower of two limits, where 0 means none.
 func tighter(a, b int64) int64 {
 	if a == 0 || b == 0 {
 		return max(a, b)
@@ -32,7 +33,8 @@ func tighter(a, b int64) int64 {
 	return min(a, b)
 }
 
-// Witness says that a log has had a record at Offset, which was appended at Ms since the epoch or later.
+// Witness is a note that the log has had a record at Offset, which was appended no earlier than Ms, in ms since
+// the epoch. Until that time is older than the retention, the record cannot have expired.
 type Witness struct {
 	Offset int64 `json:"o"`
 	Ms     int64 `json:"t"`
@@ -66,10 +68,11 @@ func (m Missing) Restored(head, needed int64) bool {
 // value has not begun. It takes the first start that it sees on trust, because earlier configs are unknown.
 type Audit struct {
 	Begun bool `json:"begun"`
-	// Whatever is missing before Position, which has Offset, is accounted for.
+	// Position and Offset are the start that was last accounted for. Whatever is missing before it was either
+	// allowed to go, or has been reported as lost.
 	Position message.Position `json:"position,omitempty"`
 	Offset   int64            `json:"offset,omitempty"`
-	// Limits are the tightest that the topic has had since.
+	// Limits are the tightest that the topic has had since then, because Iggy may have applied any of them.
 	Limits Limits `json:"limits,omitzero"`
 	// Witnesses ascend. Copies of an Audit share them, so they are never changed in place.
 	Witnesses []Witness `json:"witnesses,omitempty"`
@@ -79,7 +82,7 @@ type Audit struct {
 	configuredAt time.Time
 	// next is the log end offset when it was last seen, and so the witness for the next record.
 	next      Witness
-	restarted bool
+	restarted bool // Restart has been called
 }
 
 // Facts are what is known of a log whose head is known.
@@ -87,13 +90,15 @@ type Facts struct {
 	Seen
 	Pin Pin
 	Now time.Time
-	// End is the log end offset as of EndAt. No stored record was appended before OldestMs.
-	End      int64
-	EndAt    time.Time
+	// End is the log end offset as of EndAt.
+	End   int64
+	EndAt time.Time
+	// No stored record was appended before OldestMs.
 	OldestMs int64
 	// Needed is the first offset from Audit.Offset on that no request or config has removed for Kafka clients.
 	Needed int64
-	// Bytes is at least the size of the log with the last segment that it has lost. With 0, no size limit explains anything.
+	// Bytes is an upper bound on the size that the log had before it lost its last deleted segment. If that
+	// reaches the size limit, the limit explains the deletion. With 0, it never does.
 	Bytes int64
 	// Sparse is true if the server may skip offsets before a record.
 	Sparse bool
@@ -109,12 +114,13 @@ func (a *Audit) Configure(l Limits, now time.Time) {
 	a.Limits = Limits{Ms: tighter(a.Limits.Ms, l.Ms), Bytes: tighter(a.Limits.Bytes, l.Bytes)}
 }
 
-// Outdated reports whether a poll that begins at a time shows all that former, tighter limits have deleted.
+// Outdated reports whether the audit still allows for former, tighter limits that it could now drop. It can drop
+// them after a poll that begins at the time at, if that is late enough to show all that they have deleted.
 func (a Audit) Outdated(at time.Time) bool {
 	return a.Limits != a.configured && at.Sub(a.configuredAt) >= cleanerTime
 }
 
-// Judge returns the offsets that Iggy lacks, although nothing has allowed that.
+// Judge returns the offsets that Iggy lacks although nothing has allowed their deletion, or the zero value.
 func (a Audit) Judge(f Facts) Missing {
 	accounted := f.Start <= a.Position
 	givenUp := f.Start <= f.Pin.Keep || f.Head.Offset <= f.Needed
@@ -132,8 +138,9 @@ func (a Audit) mayHaveExpired(f Facts) bool {
 	return a.Limits.Ms > 0 && !slices.ContainsFunc(a.Witnesses, goneEarly)
 }
 
-// heldByPin reports whether a log that the audit has never seen must begin at its pin, which has held back
-// Iggy's cleaner whatever the configs were. A log that was emptied may have continued behind skipped offsets.
+// heldByPin reports whether a log that the audit has never seen must still begin at its pin. The pin has held back
+// Iggy's cleaner, so the unknown earlier configs do not matter. The exception is a log with limits on a server
+// that skips offsets: it may have been emptied, and then continued at a higher offset.
 func (a Audit) heldByPin(f Facts) bool {
 	return f.Pin.Pinned && !a.restarted && (!f.Sparse || a.Limits == Limits{})
 }
@@ -143,7 +150,8 @@ func (a Audit) retains(w Witness, now time.Time) bool {
 	return now.UnixMilli()-w.Ms+clockMarginMs < a.Limits.Ms
 }
 
-// Pass accounts for all that is missing. The caller has stored the result of Judge, if there is one.
+// Pass accepts the present start, so that Judge no longer reports what is missing before it, and notes new
+// witnesses. The caller must first have stored any loss that Judge has found.
 func (a *Audit) Pass(f Facts) {
 	if a.Outdated(f.StartAt) {
 		a.Limits = a.configured
@@ -173,7 +181,8 @@ func (a *Audit) noteOldest(first Witness, now time.Time) {
 	}
 }
 
-// noteEnd adds a witness if the log has grown, and the last one is old enough.
+// noteEnd adds a witness if the log has grown since the last call, and the previous witness is old enough. The
+// record at the earlier log end offset cannot have been appended before that end was seen.
 func (a *Audit) noteEnd(f Facts) {
 	w, n := a.next, len(a.Witnesses)
 	a.next = Witness{Offset: f.End, Ms: f.EndAt.UnixMilli()}

@@ -29,7 +29,7 @@ type Pin struct {
 	Keep   message.Position `json:"keep,omitempty"`
 	// Everywhere is true once every node of a cluster has shown a pin that is not above Keep.
 	Everywhere bool `json:"everywhere,omitempty"`
-	// Request is the last one that a cluster may have got.
+	// Request is the last request to delete segments that a cluster may have received.
 	Request Request `json:"request,omitzero"`
 }
 
@@ -50,7 +50,7 @@ type Replica struct {
 	Offset        uint64
 }
 
-// Offset returns the consumer offset that stands for the pin.
+// Offset returns the consumer offset that the server stores for the pin. That is the last position given up.
 func (p Pin) Offset() uint64 { return uint64(max(p.Keep, 1) - 1) } // #nosec G115 -- not negative
 
 // Raise gives up the messages before a position.
@@ -66,8 +66,9 @@ func (p *Pin) Lower(keep message.Position) {
 	p.Everywhere = false
 }
 
-// Recover takes the offset that the server has for a log with a start. A power failure can cut the latest pin out
-// of the journal. The offset counts only for what is deleted already, because it may be from before Lower.
+// Recover raises the pin to the consumer offset that the server has, because a power failure can cut the latest
+// pin out of the journal. It raises it no further than the log's start. The server's offset may be from before a
+// call of Lower, so it must not give up messages that still exist.
 func (p *Pin) Recover(offset uint64, start message.Position) {
 	p.Raise(min(message.Position(offset)+1, start)) // #nosec G115 -- the server stores no offset beyond the log
 }
@@ -90,8 +91,9 @@ func (p Pin) CheckNodes(replicas []Replica) error {
 	return nil
 }
 
-// checkRequest returns an error while the last request may still move a log that begins at first. An answered
-// one can do so too: the node that has shown first may lag behind the one that counts the segments.
+// checkRequest returns an error while the last request may still delete segments of a log that begins at first.
+// That holds for an answered request too, because the node that has shown this start may lag behind the node
+// that has executed the request.
 func (p Pin) checkRequest(first message.Position, now time.Time) error {
 	switch r := p.Request; {
 	case r == Request{}, first > r.First, now.Sub(time.UnixMilli(r.SentMs)) >= RequestLifetime:

@@ -17,9 +17,10 @@ const (
 // FirstMessage is what the poll for the start of a log has shown, so that nobody has to repeat it.
 type FirstMessage struct {
 	Size int64
-	// Appended is the server's time in µs. It is 0, like the marks, if the message may be a late write.
+	// Appended is the server's time in µs. If the message may be a late write of a former gateway, Appended
+	// and both marks are zero.
 	Appended uint64
-	// Before and After are the marks around it, if it is a batch that counts.
+	// Before and After are the marks around the message, if it is a batch that Kafka clients get.
 	Before, After message.Mark
 }
 
@@ -45,16 +46,16 @@ func (s *Seen) Observe(start message.Position, first FirstMessage, began time.Ti
 	return moved
 }
 
-// Number records the mark that a format has found at the start.
+// Number records the offset at the start, as a mark. In the batch format, finding it can take further polls.
 func (s *Seen) Number(head message.Mark) { s.Head = head }
 
 // KnowsHead reports whether both the position and the offset of the start are known.
 func (s Seen) KnowsHead() bool { return !s.StartAt.IsZero() && s.Head.Position == s.Start }
 
-// TTL returns how long the poll is trusted by itself.
+// TTL returns how long the polled start is trusted without confirmation by the server's statistics.
 func (s Seen) TTL() time.Duration { return MinTTL + time.Duration(s.First.Size)*time.Second/ttlRate }
 
-// Expired reports whether that time has passed.
+// Expired reports whether the TTL has passed since the poll.
 func (s Seen) Expired(now time.Time) bool { return now.Sub(s.StartAt) >= s.TTL() }
 
 // Doubt records a sign that the start has moved. Only a poll that begins later ends the doubt.
@@ -66,7 +67,8 @@ func (s Seen) StartDoubtedAt() time.Time { return s.doubtedAt }
 // StartDoubted reports whether the start has not been polled since the last Doubt.
 func (s Seen) StartDoubted() bool { return s.StartAt.Before(s.doubtedAt) }
 
-// Compare records that a poll which began at a time has shown the log to be the known one.
+// Compare records that a poll has shown that this is still the same log, and not one that was purged and
+// refilled. began is when that poll began.
 func (s *Seen) Compare(began time.Time) { s.comparedAt = began }
 
 // ComparedAt returns the time of the last Compare.

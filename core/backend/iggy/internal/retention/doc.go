@@ -9,11 +9,16 @@
 //
 // Ages count by Iggy's clock (package clock). Every 2 s, the gateway moves each log start offset past the
 // records beyond a limit. It stores that offset in the journal, and uses the higher of its own and Iggy's.
-// Once retention.ms has moved a start, it does so again only after a rest of up to 1% of that time, and at most two hours.
-// retention.bytes may keep a sixteenth of the limit and one record more. A log is not polled for its age while
-// its topic, or the first message that a poll has shown, is younger than the limit. After a start or a change,
-// oversized partitions are measured at 128 MiB every 2 s. Iggy does not read a partition's counters atomically, so
-// in rare cases retention.bytes is off by one send, in either direction.
+//
+//   - Once retention.ms has moved a start, it does so again only after a rest (rest.go). The rest lasts up to 1%
+//     of retention.ms, and at most two hours.
+//   - A log is not polled for its age while its topic, or the first message that a poll has shown, is younger
+//     than retention.ms.
+//   - retention.bytes may keep a sixteenth of the limit and one record more (sizes.go).
+//   - After a start of the gateway or a change of the limits, oversized partitions have to be read to measure
+//     them. That is limited to 128 MiB every 2 s.
+//   - Iggy does not read a partition's counters atomically, so in rare cases retention.bytes is off by one send,
+//     in either direction.
 //
 // # Iggy's cleaner
 //

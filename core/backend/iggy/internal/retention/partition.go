@@ -10,8 +10,8 @@ import (
 // whether there is anything to do.
 type partition struct {
 	usage Usage
-	// oldest is the append time of the first visible message, if hasOldest is set. An
-	// earlier message's time does no harm.
+	// oldest is the append time of the first visible message, if hasOldest is set. It may
+	// be the time of an earlier message, which only makes the next check come sooner.
 	oldest    int64
 	hasOldest bool
 	// emptyAt is the log end offset at which the log was last found empty.
@@ -25,6 +25,7 @@ type partition struct {
 	oversized bool
 }
 
+// observe records what the server now stores of the partition.
 func (p *partition) observe(u Usage, limits Limits) {
 	if u == p.usage || u.Messages == 0 {
 		return
@@ -49,6 +50,7 @@ func (p *partition) follow(log Log) {
 	p.start = start
 }
 
+// due reports whether enforce may have something to do. It sends no request.
 func (p *partition) due(log Log, limits Limits, now int64) bool {
 	p.follow(log)
 	if !p.hasOldest && p.mayHaveExpired(limits, now) {
@@ -58,6 +60,7 @@ func (p *partition) due(log Log, limits Limits, now int64) bool {
 	return p.oversized || p.mayHaveExpired(limits, now)
 }
 
+// mayHaveExpired reports whether the log has to be checked for expired messages.
 func (p *partition) mayHaveExpired(limits Limits, now int64) bool {
 	if p.rest.lasts(now) {
 		return false

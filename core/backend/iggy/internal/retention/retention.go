@@ -37,7 +37,7 @@ type Log interface {
 	// DeleteBefore moves the log start offset durably. It fails if the log has been
 	// truncated since Bounds was called.
 	DeleteBefore(ctx context.Context, offset int64) error
-	// Evicted follows DeleteBefore if retention.bytes has removed the messages before an offset.
+	// Evicted is called after DeleteBefore if it was retention.bytes that removed the messages before an offset.
 	Evicted(ctx context.Context, before int64)
 }
 
@@ -137,8 +137,8 @@ func (s *topic) refresh(ctx context.Context, t Topic) error {
 	if err != nil {
 		return err
 	}
-	// The sums, not the totals: a partition that the server is still loading reports
-	// zeros, and has to be asked again.
+	// Remember the sums of the partitions, and not the topic's totals. A partition that the server is still
+	// loading reports zeros, so the two then differ, and the next round asks again.
 	s.messages, s.bytes = 0, 0
 	for i, u := range usage[:min(len(usage), len(s.partitions))] {
 		s.messages, s.bytes = s.messages+u.Messages, s.bytes+u.Bytes

@@ -7,13 +7,15 @@ import (
 	"github.com/iggykafka/gateway/core/backend"
 )
 
-// Iggy reports the size of a partition, but not the size from an offset on. The growth
-// between two reports gives the size of the offsets between them for free. Where that is
-// too coarse, the messages are read. Sizes are never estimated from a mean, because
-// that could hide records that the limit retains.
+// This file finds the offset from which a log holds retention.bytes.
+//
+// Iggy reports the size of a partition, but not the size from an offset on. But if one report shows an end of
+// 100 and 5 MB, and the next an end of 130 and 7 MB, then the offsets 100 to 129 take 2 MB. Such a range is
+// called a span. If the limit falls into a span that is too large, its messages are read to split it. Sizes are
+// never estimated from a mean, because that could hide records that the limit retains.
 
 const (
-	// precision is the fraction of the limit by which a log may exceed it.
+	// A log may exceed its limit by the limit divided by precision. A larger span is called coarse.
 	precision = 16
 	// maxSpans bounds the memory of one partition.
 	maxSpans = 16 * precision
@@ -25,14 +27,14 @@ const (
 // span is a range of offsets with its size in bytes.
 type span struct {
 	first, next, bytes int64
-	// unknown is set if the server deleted segments while the span was appended.
+	// unknown is set if the size could not be computed, because the server deleted segments between the two reports.
 	unknown bool
 }
 
 // sizes are consecutive spans up to the last reported log end.
 type sizes struct {
 	spans []span
-	// boundary is the end of the span that held the limit in the previous round.
+	// boundary is the end of the span into which the limit fell in the previous round.
 	boundary int64
 }
 
@@ -80,8 +82,8 @@ func (s *sizes) start(ctx context.Context, log Log, bounds backend.Bounds, limit
 	}
 	s.spans[0].first = max(s.spans[0].first, bounds.Start)
 	m := measurer{log: log, limit: limit, window: firstWindow}
-	// A busy log moves past a coarse span by itself. It is read only if it holds the
-	// limit for a second round.
+	// Walk back from the end until the spans add up to the limit. In a busy log, the limit soon moves past a
+	// coarse span, so such a span is read only if the limit falls into it for a second round.
 	stuck, needed := s.boundary, limit
 	settled = true
 	for i := len(s.spans) - 1; i >= 0; i-- {
