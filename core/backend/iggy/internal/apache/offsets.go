@@ -77,8 +77,12 @@ func (r *offsetReader) readStream(ctx context.Context, stream string) error {
 
 func (r *offsetReader) readTopic(ctx context.Context, at driver.Topic, partitions uint32) error {
 	groups, err := r.groups.Groups(ctx, at)
-	if groups = slices.DeleteFunc(groups, func(g string) bool { return !strings.HasPrefix(g, groupPrefix) }); err != nil || len(groups) == 0 {
+	if err != nil {
 		return err
+	}
+	groups = slices.DeleteFunc(groups, func(g string) bool { return !strings.HasPrefix(g, groupPrefix) })
+	if len(groups) == 0 {
+		return nil
 	}
 	name, err := r.names.KafkaName(at)
 	if err != nil {

@@ -33,8 +33,10 @@ func (a *Appends) Add(offset, ms int64) {
 	}
 	kept := a.marks[:0]
 	for _, m := range a.marks {
-		// A mark at a later offset is from before a truncation.
-		if n := len(kept); m.offset < offset && (n == 0 || m.ms-kept[n-1].ms >= (ms-m.ms)/markShare) {
+		truncated := m.offset >= offset
+		n := len(kept)
+		tooClose := n > 0 && m.ms-kept[n-1].ms < (ms-m.ms)/markShare
+		if !truncated && !tooClose {
 			kept = append(kept, m)
 		}
 	}

@@ -73,7 +73,9 @@ func (l Lineage) Restored() Lineage { return Lineage{First: l.First, Last: l.Las
 // Truncated returns the lineage of a log whose loss is accepted, and which continues at the position end.
 // It keeps First only if that message has survived.
 func (l Lineage) Truncated(end message.Position) Lineage {
-	if l.First.Position >= end || l.Lost && l.First.Position >= l.FirstLost { // padding may have moved the end
+	// Padding may have moved the end beyond a first message that was lost.
+	firstWasLost := l.Lost && l.First.Position >= l.FirstLost
+	if l.First.Position >= end || firstWasLost {
 		return Lineage{}
 	}
 	return Lineage{First: l.First}

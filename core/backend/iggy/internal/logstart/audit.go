@@ -186,11 +186,13 @@ func (a *Audit) noteOldest(first Witness, now time.Time) {
 func (a *Audit) noteEnd(f Facts) {
 	w, n := a.next, len(a.Witnesses)
 	a.next = Witness{Offset: f.End, Ms: f.EndAt.UnixMilli()}
-	if w.Ms == 0 || f.End <= w.Offset || !a.retains(w, f.Now) || n > 0 && w.Ms-a.Witnesses[n-1].Ms < a.Limits.Ms/maxWitnesses {
+	hasGrown := w.Ms != 0 && f.End > w.Offset
+	tooSoon := n > 0 && w.Ms-a.Witnesses[n-1].Ms < a.Limits.Ms/maxWitnesses
+	if !hasGrown || tooSoon || !a.retains(w, f.Now) {
 		return
 	}
 	if f.Sparse {
-		w.Offset = f.End - 1
+		w.Offset = f.End - 1 // the server may have skipped the earlier end, but this offset has a record
 	}
 	a.Witnesses = append(slices.Clip(a.Witnesses), w)
 }

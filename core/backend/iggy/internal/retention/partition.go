@@ -84,7 +84,11 @@ func (p *partition) enforce(ctx context.Context, log Log, limits Limits, now int
 			return err
 		}
 	}
-	oldest, found, bySize := int64(0), false, start
+	bySize := start // the start that retention.bytes alone asks for
+	var (
+		oldest int64
+		found  bool
+	)
 	checkAge := p.mayHaveExpired(limits, now)
 	if checkAge {
 		if start, oldest, found, err = firstRetained(ctx, log, backend.Bounds{Start: start, End: bounds.End}, now-limits.Ms); err != nil {

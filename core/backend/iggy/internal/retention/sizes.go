@@ -44,7 +44,8 @@ func (s *sizes) grow(before, after Usage, limit int64) {
 		return
 	}
 	added := span{first: before.End, next: after.End, bytes: after.Bytes - before.Bytes}
-	if before.End > 0 && (after.Messages-before.Messages != after.End-before.End || added.bytes <= 0) {
+	hasLostMessages := after.Messages-before.Messages != after.End-before.End || added.bytes <= 0
+	if before.End > 0 && hasLostMessages {
 		added.bytes, added.unknown = 0, true
 	}
 	s.spans = push(s.spans, added, limit)
@@ -89,7 +90,8 @@ func (s *sizes) start(ctx context.Context, log Log, bounds backend.Bounds, limit
 	for i := len(s.spans) - 1; i >= 0; i-- {
 		p := s.spans[i]
 		coarse := p.bytes >= needed && p.bytes > limit/precision && p.next-p.first > 1
-		if (p.unknown || coarse && p.next <= stuck) && budget.allows(m.read) {
+		mustSplit := p.unknown || (coarse && p.next <= stuck)
+		if mustSplit && budget.allows(m.read) {
 			pieces, err := m.split(ctx, p, budget)
 			if err != nil {
 				return bounds.Start, false, err
@@ -99,8 +101,10 @@ func (s *sizes) start(ctx context.Context, log Log, bounds backend.Bounds, limit
 			continue
 		}
 		settled = settled && !p.unknown && !coarse
-		if needed -= p.bytes; needed <= 0 {
-			s.spans, s.boundary = s.compacted(i, limit), p.next
+		needed -= p.bytes
+		if needed <= 0 {
+			s.spans = s.compacted(i, limit)
+			s.boundary = p.next
 			return p.first, settled, nil
 		}
 	}
