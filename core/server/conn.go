@@ -387,6 +387,7 @@ func (c *conn) await() error {
 			c.socket.readBy = time.Now().Add(c.s.cfg.IdleTimeout)
 		} else {
 			c.socket.readBy = c.opened.Add(time.Duration(c.idleSince.Load()) + c.s.cfg.IdleTimeout)
+			c.excuseSilence()
 		}
 		err := c.in.Await()
 		c.loggedIn()

@@ -89,7 +89,8 @@
 // client disconnected, stalled or broke the protocol before its first request was served. Failures that the
 // gateway caused do not count. Wrong credentials count only while the address uses more than 32 slots of
 // package sasl's failure limit, or if that is disabled. A connection that waits for its first use after the
-// handshake counts as stalled until then, because a flood of handshakes looks the same.
+// handshake counts as stalled, because a flood of handshakes looks the same. Once it is older than
+// first_request_timeout, it no longer counts.
 //
 // All throttled addresses share a sixteenth of the capacity. Once the oldest has waited 8 s, the newest is
 // served first, because the older clients have usually given up.

@@ -158,6 +158,25 @@ func (c *conn) comesIn() {
 // stranger reports whether the client used a handshake permit and is not yet identified.
 func (c *conn) stranger() bool { return c.opening != nil && !c.known.Load() }
 
+// excuseSilence limits how long a connection without SASL counts as a stalled handshake while it
+// waits for its first use. A pool of such connections would otherwise keep its address throttled
+// for all of idle_timeout. A flood is still throttled, because its newer connections count.
+//
+// Until first_request_timeout has elapsed, it keeps the read deadline at or before that time, so that
+// await calls it again.
+func (c *conn) excuseSilence() {
+	if !c.stranger() {
+		return
+	}
+	due := c.opened.Add(c.s.cfg.FirstRequestTimeout)
+	switch {
+	case c.firstRequestDue():
+		c.opening.Void()
+	case due.Before(c.socket.readBy):
+		c.socket.readBy = due
+	}
+}
+
 // judge records the outcome of such a client's connection attempt.
 func (c *conn) judge(err error) {
 	if !c.stranger() {

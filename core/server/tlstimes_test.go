@@ -4,6 +4,7 @@ import (
 	"crypto/tls"
 	"encoding/binary"
 	"io"
+	"net/netip"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -11,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/iggykafka/gateway/core/handler"
+	"github.com/iggykafka/gateway/core/security"
 )
 
 // These tests repeat those of timeouts and of memory on connections with TLS.
@@ -51,6 +53,52 @@ func TestSilenceOverTLS(t *testing.T) {
 			require.Equal(t, allowed, r.pipeTLS().closedAfter())
 		})
 	}
+}
+
+// A pool of unused connections looks like a flood of handshakes, but only for first_request_timeout.
+func TestUnusedPoolIsNotThrottledForLong(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		r := pipesByTLS(t, false, newParked().asks())
+		r.computing = security.NewCPULimiterWithSlots(1)
+		throttled := func() bool { return r.computing.Suspects.Has(netip.Addr{}) }
+		var pool []*client
+		for range 20 {
+			pool = append(pool, r.pipeTLS())
+		}
+		time.Sleep(29 * time.Second)
+		require.True(t, throttled())
+		time.Sleep(2 * time.Second)
+		require.False(t, throttled())
+
+		time.Sleep(5 * time.Minute)
+		pool[0].ask(quick(0), 4)
+		for _, c := range pool {
+			c.expectClosed()
+		}
+		r.closed("idle_timeout", len(pool))
+		require.False(t, throttled())
+	})
+}
+
+// A flood stays throttled although its older connections no longer count.
+func TestFloodOfSilentHandshakesStaysThrottled(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		r := pipesByTLS(t, false, newParked().asks())
+		r.computing = security.NewCPULimiterWithSlots(1)
+		var flood []*client
+		for second := range 70 {
+			flood = append(flood, r.pipeTLS())
+			time.Sleep(time.Second)
+			if second >= 10 {
+				require.True(t, r.computing.Suspects.Has(netip.Addr{}), "after %d s", second)
+			}
+		}
+		for _, c := range flood {
+			c.expectClosed()
+		}
+	})
 }
 
 // A valid length followed by too few bytes, or none, times out as on a plaintext connection.
