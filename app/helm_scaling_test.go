@@ -12,8 +12,9 @@ import (
 )
 
 // clusterWithPods starts a fake Kubernetes API server, whose only object is the StatefulSet kafka.
+// That asks for a number of replicas, and has a number of pods, including those that are shutting down.
 // It returns the flags with which the chart can look that object up.
-func clusterWithPods(t *testing.T, replicas int) []string {
+func clusterWithPods(t *testing.T, replicas, pods int) []string {
 	resources := func(groupVersion string, kinds ...string) string {
 		var list []string
 		for _, kind := range kinds {
@@ -33,7 +34,8 @@ func clusterWithPods(t *testing.T, replicas int) []string {
 		"/apis/policy/v1":            resources("policy/v1", "PodDisruptionBudget"),
 		"/apis/networking.k8s.io/v1": resources("networking.k8s.io/v1", "NetworkPolicy"),
 		"/apis/apps/v1/namespaces/default/statefulsets/kafka": fmt.Sprintf(
-			`{"apiVersion": "apps/v1", "kind": "StatefulSet", "metadata": {"name": "kafka"}, "spec": {"replicas": %d}}`, replicas),
+			`{"apiVersion": "apps/v1", "kind": "StatefulSet", "metadata": {"name": "kafka"}, "spec": {"replicas": %d}, "status": {"replicas": %d}}`,
+			replicas, pods),
 	}
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		response, found := responses[r.URL.Path]
@@ -55,13 +57,14 @@ clusters: [{name: fake, cluster: {server: %q}}]
 
 func TestHelmKeepsTheServicesOfRemovedPodsUntilTheNextUpgrade(t *testing.T) {
 	t.Setenv("KUBECACHEDIR", t.TempDir())
-	for name, tc := range map[string]struct{ live, wanted, services int }{
-		"fewer pods":       {live: 3, wanted: 2, services: 3},
-		"the next upgrade": {live: 2, wanted: 2, services: 2},
-		"more pods":        {live: 2, wanted: 4, services: 4},
+	for name, tc := range map[string]struct{ live, pods, wanted, services int }{
+		"fewer pods":                      {live: 3, pods: 3, wanted: 2, services: 3},
+		"an upgrade while pods shut down": {live: 2, pods: 4, wanted: 2, services: 4},
+		"the next upgrade":                {live: 2, pods: 2, wanted: 2, services: 2},
+		"more pods":                       {live: 2, pods: 2, wanted: 4, services: 4},
 	} {
 		t.Run(name, func(t *testing.T) {
-			flags := append(clusterWithPods(t, tc.live), fmt.Sprint("--set=replicas=", tc.wanted))
+			flags := append(clusterWithPods(t, tc.live, tc.pods), fmt.Sprint("--set=replicas=", tc.wanted))
 			rendered := mustRender(t, helmNodePorts, flags...)
 
 			var services []string

@@ -72,11 +72,11 @@ true
 {{/*
 The number of active gateways that get a Service of their own. When replicas is lowered, Helm deletes Services
 at once, while the removed pods still hand over their transactions. librdkafka fails a commit if it cannot resolve
-the name of its coordinator. So a removed pod keeps its Services until the next upgrade.
+the name of its coordinator. So a removed pod keeps its Services until the first upgrade after it has gone.
 */}}
 {{- define "gateway.podsWithServices" -}}
 {{- $live := lookup "apps/v1" "StatefulSet" .Release.Namespace (include "gateway.name" .) }}
-{{- max (include "gateway.replicas" .) (dig "spec" "replicas" 0 $live) }}
+{{- max (include "gateway.replicas" .) (dig "spec" "replicas" 0 $live) (dig "status" "replicas" 0 $live) }}
 {{- end }}
 
 {{- define "gateway.defaults" -}}
