@@ -12,8 +12,8 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
 )
 
-// Config says how to reach an Iggy server: the part of the section "iggy" that
-// is about connections.
+// Config says how to reach an Iggy server. It has those keys of the section "iggy" that
+// are about connections.
 type Config struct {
 	// Address is the host:port of the Iggy server's TCP listener (default
 	// 127.0.0.1:8090). For an Iggy 0.9 cluster, list several nodes, separated by commas.
@@ -85,11 +85,11 @@ func DefaultConfig() Config {
 	}
 }
 
-// leastReply is the smallest bound on a reply: a message of the largest size that
-// Iggy stores, with its headers.
+// leastReply is the lowest valid MaxReplyBytes. It fits the largest message that Iggy
+// stores, with its headers.
 const leastReply = 65 << 20
 
-// Validate reports all faults, each with the key's full name.
+// Validate returns all errors in the configuration, each with the key's full name.
 func (c Config) Validate() error {
 	var faults []error
 	demand := func(ok bool, fault string) {
@@ -116,8 +116,8 @@ func (c Config) Validate() error {
 	return errors.Join(faults...)
 }
 
-// maxConnections is far more than a server gains from: each has one request in
-// flight.
+// maxConnections limits the connections of each kind. Each has one request in flight, and
+// a server gains nothing from nearly that many concurrent requests.
 const maxConnections = 1000
 
 // Addresses returns the distinct entries of Address. Iggy 0.8 has no clusters, so it

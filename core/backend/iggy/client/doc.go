@@ -7,7 +7,7 @@
 //
 // Every call returns within request_timeout after a connection takes it. Creating or deleting partitions
 // extends that (see internal/driver/pool). Calls fail immediately while the server is unreachable. That is the
-// case when the lane has no connection, or when a request has timed out and no response has arrived since.
+// case when there is no connection for that kind of request, or when a request has timed out and no response has arrived since.
 //
 // The error states the outcome:
 //

@@ -11,15 +11,14 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/v08"
 )
 
-// Options are what a client needs besides its configuration. The zero value is
-// good.
+// Options are what a client needs besides its configuration. All are optional.
 type Options struct {
-	// Log gets one line whenever the server comes or goes; nil drops them.
+	// Log gets one line whenever the server becomes reachable or unreachable; nil drops them.
 	Log *zap.Logger
-	// Metrics has the client's counters registered; nil counts for nobody.
+	// Metrics is where the client registers its counters. With nil, they are not registered.
 	Metrics prometheus.Registerer
-	// Own is a stream whose messages are sent and polled by a connection of their
-	// own: they do not wait behind those of other streams. "" is none.
+	// Own names a stream whose messages are sent and polled on a separate connection, so
+	// that they do not wait behind those of other streams. It may be empty.
 	Own string
 }
 

@@ -9,6 +9,9 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/v08"
 )
 
+// If an Iggy 0.8 server cannot write a send to its disk, it still serves those messages from memory, and loses
+// them at its restart. This file lets a caller find out whether a log ends with such messages.
+
 // FailedSend identifies a send that the server could not write to its disk. The zero
 // value means that none is known.
 type FailedSend struct {
@@ -18,7 +21,8 @@ type FailedSend struct {
 	End uint64
 }
 
-// FailedSendOf returns the zero value unless the error of a send reports a failed write.
+// FailedSendOf returns a FailedSend with last and end if the error of a send reports a failed write, and
+// otherwise the zero value.
 func FailedSendOf(err error, last iggcon.MessageID, end uint64) FailedSend {
 	if v08.WriteFailure(err) == driver.NoWriteFailure {
 		return FailedSend{}

@@ -14,7 +14,7 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
 )
 
-// rootID is that of Iggy's root user, whose permissions cannot be changed.
+// rootID is the ID of Iggy's root user, whose permissions cannot be changed.
 const rootID = 0
 
 const accessUnknown = "the gateway cannot tell which other Iggy users can read or write the internal stream"
@@ -64,7 +64,7 @@ func (i Inspector) checkInternalAccess(ctx context.Context) error {
 	}
 	if exposed != nil {
 		slices.Sort(exposed)
-		fields := []zap.Field{zap.String("users", strings.Join(exposed, ", "))} // all of them, unlike a list
+		fields := []zap.Field{zap.String("users", strings.Join(exposed, ", "))} // not list(), which would leave some users out
 		if exists {
 			fields = append(fields, zap.Uint32("stream_id", stream.Id))
 		}
@@ -107,7 +107,7 @@ type access uint8
 const (
 	reads access = 1 << iota
 	writes
-	grants // any permission, also to itself
+	grants // the user can grant any permission, also to itself
 )
 
 func (a access) String() string {

@@ -20,17 +20,21 @@ import (
 // evictionReported is how long doctor warns after retention.bytes has last removed live keys.
 const evictionReported = 24 * time.Hour
 
-// compactionSurvey holds what CheckTopics says about compaction.
+// compactionSurvey collects the topics and partitions that CheckTopics names because of their compaction.
 type compactionSurvey struct {
+	// behind has the partitions whose compaction is stopped or behind, and overrun those in which Iggy has deleted
+	// segments that were still needed. In evicting, retention.bytes has recently removed live keys. hiding has
+	// the compacted topics that are not rewritten, so that compaction only hides their records.
 	behind, overrun, evicting, hiding []string
-	// baseStreams has the names that each topic's stream of bases can have.
+	// baseStreams has the names that each topic's stream of bases can have; see package rewrite.
 	baseStreams []string
-	// offByDefault is true if catalog.RewriteAuto means that.
+	// offByDefault is true if iggy.compaction.rewrite is auto, and that currently leaves new topics without rewriting.
 	offByDefault bool
 }
 
+// add puts a topic and its partitions into the lists that they belong in.
 func (s *compactionSurvey) add(view journal.View, t topic, info driver.TopicInfo) {
-	for _, format := range []string{topicconfig.FormatRecord, topicconfig.FormatBatch} { // the journal may not know the topic
+	for _, format := range []string{topicconfig.FormatRecord, topicconfig.FormatBatch} { // both, because the journal may not know the topic's format
 		s.baseStreams = append(s.baseStreams, catalog.BaseStreamOf(info.CreatedAt, info.Id, format))
 	}
 	overrides, _ := metastore.ReadOverrides(view, metastore.TopicKey(metastore.KeyConfigs, t.id))

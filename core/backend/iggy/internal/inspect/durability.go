@@ -72,7 +72,7 @@ func (i Inspector) checkTopicDurability(ctx context.Context) {
 }
 
 // checkJournal warns if a kill of the server can lose the end of the journal. A gateway need not
-// check that, because it rewrites such a journal when it becomes the owner.
+// check that for itself, because it rewrites such a journal when it becomes the owner.
 func (i Inspector) checkJournal(ctx context.Context) {
 	if !i.Server.Capabilities().TopicDurability {
 		return
@@ -93,6 +93,7 @@ func (i Inspector) topicsOf(ctx context.Context, stream string) []driver.TopicIn
 	return topics
 }
 
+// named returns log fields with the number of topics, and the first names in sorted order.
 func named(topics []string) []zap.Field {
 	slices.Sort(topics)
 	return []zap.Field{zap.Int("count", len(topics)), zap.Strings("topics", topics[:min(len(topics), maxNamed)])}
@@ -111,8 +112,8 @@ func (i Inspector) savesBeforeResponse(ctx context.Context) (bool, error) {
 	if err := i.ensureProbeTopic(ctx, at); err != nil {
 		return false, err
 	}
-	// Twice, because another client's writes can cover one message. Doctor and a starting
-	// gateway may probe at the same time.
+	// The count includes other clients' writes, which can make one unsaved message look saved. For example,
+	// doctor and a starting gateway may probe at the same time. So a positive result is checked twice.
 	saved, err := i.writes(ctx, at, small)
 	if saved {
 		saved, err = i.writes(ctx, at, small)

@@ -12,7 +12,7 @@ import (
 
 // CheckNativeGroups names the native consumer groups that have an offset but no members, in topics with
 // a retention limit. Iggy deletes no segment that ends after a stored offset, and offsets never expire.
-// It has no request that lists the offsets of consumers without a group.
+// Consumers without a group can block retention too, but Iggy has no request that lists their offsets.
 func (i Inspector) CheckNativeGroups(ctx context.Context) {
 	var blocking []string
 	var failure error
@@ -43,7 +43,7 @@ func (i Inspector) CheckNativeGroups(ctx context.Context) {
 	}
 }
 
-// blockingGroups describes those of one topic.
+// blockingGroups returns a description of each group that has no members, but a stored offset in a topic.
 func (i Inspector) blockingGroups(ctx context.Context, at driver.Topic, partitions uint32) (blocking []string, _ error) {
 	groups, err := i.Server.IdleGroups(ctx, at)
 	if err != nil {

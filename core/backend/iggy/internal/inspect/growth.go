@@ -7,7 +7,8 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
 )
 
-// CheckGrowth names the topics of which neither the server nor the gateway deletes anything.
+// CheckGrowth names the topics that grow for ever: they have no retention limit for the server to apply, and
+// the gateway cannot delete segments on this server.
 func (i Inspector) CheckGrowth(ctx context.Context) {
 	if i.Server.Capabilities().Segments != nil {
 		return

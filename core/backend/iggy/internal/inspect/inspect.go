@@ -1,6 +1,8 @@
-// Package inspect checks what a client can see of an Iggy server's configuration. Each
-// finding is one line: what loses data or does not work, a semicolon, and what to do. It
-// reports nothing that it cannot be certain of.
+// Package inspect has the checks that doctor, and a starting gateway, run against an Iggy server. They
+// cover what a client can see of the server's configuration and topics, and what the journal stores.
+//
+// Each finding is one line: what loses data or does not work, a semicolon, and what to do. A check
+// reports no problem that it cannot be certain of.
 package inspect
 
 import (
@@ -78,7 +80,8 @@ func (i Inspector) CheckServer(ctx context.Context) {
 const usualFileLimit = 1024
 
 // CheckOpenFiles says how many files the server needs at its next start, if that is near the usual limit.
-// It then opens two for each segment, although it may have run with far fewer. It does not show its limit.
+// At a start, the server opens two files for each segment, although it may have been running with far fewer.
+// The server does not report its actual limit.
 func (i Inspector) CheckOpenFiles(ctx context.Context) {
 	stats, err := i.Server.Stats(ctx) // CheckServer reports an error
 	if err != nil || i.Server.Capabilities().Segments == nil {

@@ -7,8 +7,9 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/journal"
 )
 
-// reportKept names the topics whose state the journal keeps although they are not served, and those
-// that are not served because of such state.
+// reportKept warns of kept state. If a topic disappears from Iggy, its stream may only have been renamed, so the
+// journal keeps the topic's offsets, configs and transactions. reportKept names those topics. It also names the
+// topics that are hidden because the gateway cannot tell whether such state is theirs.
 func (i Inspector) reportKept(ctx context.Context, view journal.View) error {
 	kept, ambiguous, err := catalog.Absences(ctx, i.Server, i.Names, view)
 	if err != nil {

@@ -19,8 +19,17 @@ import (
 	"github.com/iggykafka/gateway/core/topicconfig"
 )
 
-// survey holds the topics that CheckTopics names.
+// survey collects the topics and partitions that CheckTopics names.
 type survey struct {
+	// In these lists of topics:
+	//
+	//   - unmanaged: the gateway applies neither retention nor compaction.
+	//   - hidden: Iggy stores records that Kafka clients no longer see.
+	//   - enveloped: some records are stored in an envelope; see package message.
+	//   - native: the topic has the batch format, and native clients have written to it.
+	//   - misread: the topic holds batches, but the journal does not know that it has the batch format.
+	//
+	// lost and unreadable have the damaged partitions; see damage.go.
 	unmanaged, hidden, enveloped, native, misread, lost, unreadable []string
 	compaction                                                      compactionSurvey
 }
@@ -105,7 +114,7 @@ func (i Inspector) surveyTopics(ctx context.Context) (found survey, err error) {
 	return found, nil
 }
 
-// topic is one that Kafka clients see.
+// topic identifies a topic that Kafka clients see: by its Kafka name, its place in Iggy, and its Kafka topic ID.
 type topic struct {
 	name string
 	at   driver.Topic

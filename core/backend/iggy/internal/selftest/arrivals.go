@@ -13,7 +13,8 @@ import (
 // parkingTime lets a waiting poll reach the server before the message does.
 const parkingTime = 200 * time.Millisecond
 
-// watcher is a driver.Watcher of partition 0, which has one message. It takes the first report.
+// watcher is a driver.Watcher of partition 0, which has one message. The channel receives the first
+// reported log end offset beyond that message.
 type watcher chan uint64
 
 func (watcher) Ends() map[uint32]uint64 { return map[uint32]uint64{0: 1} }
@@ -28,6 +29,7 @@ func (w watcher) Arrived(_ uint32, end uint64) bool {
 	return false
 }
 
+// checkArrivals checks that a waiting poll returns when a second message is sent, and not before.
 func checkArrivals(ctx context.Context, s *scratch) error {
 	if err := s.send(ctx, 0, payloads("a")...); err != nil {
 		return err

@@ -2,6 +2,7 @@ package selftest
 
 import "github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
 
+// checks lists what the gateway assumes of a server, in the order in which the assumptions are tested.
 var checks = []check{
 	{name: "topics", assumption: "a topic is listed, can be changed and grown, and cannot be created twice", run: checkTopics},
 	{
@@ -47,4 +48,5 @@ var checks = []check{
 	},
 }
 
+// deletes reports whether the gateway deletes segments on a server.
 func deletes(c driver.Capabilities) bool { return c.Segments != nil }

@@ -16,7 +16,8 @@ import (
 
 // These checks cover what the gateway relies on before it gives records up: see packages logstart and rewrite.
 
-// deletionTime is how long a server that ignores a limit gets to show that.
+// deletionTime is how long a check waits after a deletion. The server deletes in the background, so a server
+// that deletes too much needs some time to show it.
 const deletionTime = 300 * time.Millisecond
 
 // fill stores the offsets 0 and 1 in one segment, 2 in the next, and 3 in the active one.
@@ -66,7 +67,8 @@ func checkSegments(ctx context.Context, s *scratch) error {
 	)
 }
 
-// pin stores the pin of a log with an end, and waits until every node has shown one that is not higher, as the gateway does.
+// pin stores the consumer offset that keeps the messages from keep on, in a log that ends at end. Like the
+// gateway, it then waits until every node has shown a consumer offset that is not higher.
 func (s *scratch) pin(ctx context.Context, keep message.Position, end uint64) error {
 	segments := s.server.Capabilities().Segments
 	var pin logstart.Pin
@@ -93,12 +95,14 @@ func (s *scratch) pin(ctx context.Context, keep message.Position, end uint64) er
 	})
 }
 
+// checkPin checks that a stored consumer offset stops a request that asks for too many segments.
 func checkPin(ctx context.Context, s *scratch) error {
 	return steps(
 		func() error { return s.fill(ctx) },
 		func() error { return s.pin(ctx, 2, 4) },
 		func() error { return s.deleteSegments(ctx, 2, 2, 3) }, // one too many, like a late request
-		// Raising the pin may resume that deletion, and a backup in a cluster refuses one that has nothing to delete.
+		// Add another segment first. Raising the pin may complete the earlier deletion, and a backup node of a
+		// cluster refuses a request that has nothing left to delete.
 		func() error { return s.send(ctx, 4, payloads(strings.Repeat("x", segmentSize))...) },
 		func() error { return s.send(ctx, 5, payloads("c")...) },
 		func() error { return s.awaitThreeSegments(ctx) },
@@ -108,6 +112,7 @@ func checkPin(ctx context.Context, s *scratch) error {
 	)
 }
 
+// checkCopies checks that the server can hold a base: a synced topic that can be emptied before its deletion.
 func checkCopies(ctx context.Context, s *scratch) error {
 	base := *s
 	base.topic.Name, base.durability = "copy", driver.DurabilitySynced

@@ -9,7 +9,8 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
 )
 
-// pinned returns the present topic, which the driver does not mistake for a later one of its name.
+// pinned returns a scratch that refers to the present topic by its creation time. The driver then does not
+// mistake a later topic of the same name for it.
 func (s *scratch) pinned(ctx context.Context) (*scratch, error) {
 	details, err := s.describe(ctx)
 	pinned := *s

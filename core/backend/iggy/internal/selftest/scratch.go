@@ -25,7 +25,7 @@ const (
 
 var pastEnd = iggcon.OffsetPollingStrategy(math.MaxUint64)
 
-// scratch is the topic of one check. Its methods use partition 0 unless they name another.
+// scratch is the temporary topic of one check. Its methods use partition 0 unless they name another.
 type scratch struct {
 	server     driver.Driver
 	topic      driver.Topic

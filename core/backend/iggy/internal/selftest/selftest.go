@@ -53,7 +53,7 @@ func Run(ctx context.Context, server driver.Driver, opts Options) (results []Res
 	defer func() {
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), cleanupTimeout)
 		defer cancel()
-		if driver.Code(err) == 0 { // otherwise the server has refused to create it
+		if driver.Code(err) == 0 { // an error code means that the server has refused to create the stream
 			results = append(results, Result{"cleanup", "the scratch stream " + stream + " is removed", remove(ctx, server, stream, err)})
 		}
 	}()

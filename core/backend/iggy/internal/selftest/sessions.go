@@ -5,7 +5,8 @@ import (
 	"fmt"
 )
 
-// checkSessions repeats the addition of a partition, which shows if it is executed twice.
+// checkSessions sends the same request to add a partition twice, as the driver does after a lost response.
+// The number of partitions then shows whether the server has executed it once or twice.
 func checkSessions(ctx context.Context, s *scratch) error {
 	if err := s.server.Capabilities().Sessions.RehearseRecovery(ctx, s.topic); err != nil {
 		return err
