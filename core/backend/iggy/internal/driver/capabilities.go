@@ -9,8 +9,8 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/logstart"
 )
 
-// Capabilities describes what only some servers can do, and the faults that only some
-// servers have. A nil interface means that the capability or the fault is absent.
+// Capabilities describes what only some servers can do, and the faults that only some servers have. Callers use it
+// instead of the server's version. A nil interface means that the capability or the fault is absent.
 type Capabilities struct {
 	// Protocol is for messages to operators. No logic may depend on it.
 	Protocol Protocol
@@ -21,7 +21,7 @@ type Capabilities struct {
 	// MaxTopics is the number of topics that a stream can safely hold, or 0 if the
 	// server enforces its own limit (code 2021).
 	MaxTopics int
-	// PollBytes is the response size below which a poll wastes much of the server's work, or 0.
+	// PollBytes is the least response size at which a poll is efficient for the server, or 0 if any size is.
 	PollBytes int64
 
 	// TopicDurability is true if TopicSettings.Durability takes effect.
@@ -34,8 +34,8 @@ type Capabilities struct {
 	// StaleReads is true if a poll can show less than the server has acknowledged, as
 	// a cluster node does that lags behind. A short log then is no proof of a loss.
 	StaleReads bool
-	// LateWrites is true if an unanswered send may still be stored after Unanswered.Settle has
-	// returned. The caller has to fence it before it sends the messages again.
+	// LateWrites is true if an unanswered send may still be stored after Unanswered.Settle has returned. Before the
+	// caller sends the messages again, it has to store a fence, which makes readers skip the late copy.
 	LateWrites bool
 	// CreationTimeDrifts is true if a topic's CreatedAt changes when the server first
 	// restarts after creating it.
@@ -43,7 +43,8 @@ type Capabilities struct {
 	// RetentionFaults is true if the server's cleaner is off by default, and deletes all
 	// sealed segments of a topic that was created with the default size.
 	RetentionFaults bool
-	// StagedCreation is true if CreateTopic takes several writes, and a temporary name (see IsStaged).
+	// StagedCreation is true if CreateTopic takes several writes, during which the topic has a temporary name (see
+	// IsStaged).
 	StagedCreation bool
 	// BackgroundPartitions is true if the server builds and removes partitions after it has responded.
 	BackgroundPartitions bool
@@ -70,7 +71,7 @@ func (c Capabilities) Unordered() bool { return c.StaleReads || c.LateWrites }
 
 // Cluster describes a server that has several nodes.
 type Cluster interface {
-	// Status sends no request.
+	// Status returns what the driver knows about the nodes. It sends no request.
 	Status() backend.StorageNodes
 }
 
@@ -82,7 +83,8 @@ type Barrier interface {
 	Sync(ctx context.Context, t Topic, partition uint32) error
 }
 
-// Cache is for a driver that remembers what a log held, until its own requests show a change.
+// Cache is for a driver that caches the statistics of logs. The driver notices changes only through its own requests,
+// so the caller has to report the writes of other gateways.
 type Cache interface {
 	// Invalidate says that another gateway may have written to a partition. It sends no request.
 	Invalidate(t Topic, partition uint32)
@@ -103,19 +105,21 @@ type Eraser interface {
 	Erase(ctx context.Context, t Topic) error
 }
 
-// Staging is for a driver that protects a new topic against the files of a deleted one.
+// Staging is for a server that can leave the files of a deleted topic in the directories of the next one. The driver
+// clears them by preparing the new topic under a temporary name.
 type Staging interface {
-	// RehearseCreation creates a topic with all steps of that protection. It fails where CreateTopic would do without them.
+	// RehearseCreation tests that protection: it creates a topic with all of its steps. If the server does not
+	// support a step, it fails, whereas CreateTopic would create the topic without the protection.
 	RehearseCreation(ctx context.Context, t Topic, s TopicSettings) error
 }
 
-// Incarnations is for a server that numbers the lives of a partition. For a Topic whose Created
-// is set, the driver keeps to the first incarnation that it sees. Once the partition has been
-// removed and added again, its sends and polls fail with a *Recreated. No method sends a request.
+// Incarnations is for a server that gives each partition a number, its incarnation, which changes when the partition
+// is removed and added again. For a Topic whose Created is set, the driver expects the first incarnation that it has
+// seen. If the server has another, sends and polls fail with a *Recreated. No method sends a request.
 type Incarnations interface {
-	// Incarnation returns the one that the driver keeps to, or 0.
+	// Incarnation returns the incarnation that the driver expects, or 0 if it has seen none.
 	Incarnation(t Topic, partition uint32) uint64
-	// SetIncarnation replaces it.
+	// SetIncarnation makes the driver expect the given incarnation.
 	SetIncarnation(t Topic, partition uint32, incarnation uint64)
 }
 
@@ -138,7 +142,7 @@ type Arrivals interface {
 type Watcher interface {
 	// Ends returns the partitions to watch, with their known log end offsets.
 	Ends() map[uint32]uint64
-	// Arrived reports a log end offset, and returns whether it is news. If it is not, the driver
+	// Arrived reports a log end offset. It returns false if the caller knew that offset already. The driver then
 	// pauses, so that the caller's own writes cause few requests.
 	Arrived(partition uint32, end uint64) bool
 }
@@ -154,9 +158,10 @@ type Peers interface {
 	Clients(ctx context.Context) ([]string, error)
 }
 
-// SendGate is an optional interface of Peers. It keeps sends off a connection until the lease
-// names it, because a successor waits only for the connections that are named. It does not
-// affect Options.PriorityStream.
+// SendGate is an optional interface of Peers. A gateway lists its connections in its lease, and a successor that
+// takes over waits only for those to close. A send on an unlisted connection could therefore arrive after the
+// takeover. SendGate keeps sends off a new connection until the lease lists it. It does not affect
+// Options.PriorityStream.
 type SendGate interface {
 	// HoldSends makes each connection that is opened from now on wait for AllowSends.
 	HoldSends()
@@ -164,22 +169,22 @@ type SendGate interface {
 	SendsHeld() bool
 	// AllowSends releases the connections with the given addresses, from Peers.Locals.
 	AllowSends(locals []string)
-	// Changed is that of Driver.
+	// Changed returns a channel that is closed when a connection is added, or when Driver.Up changes.
 	Changed() <-chan struct{}
 }
 
 // Segments frees disk space on a server that can do so without harming the log.
 type Segments interface {
-	// DeleteSegments deletes up to count of a partition's oldest sealed segments. The server keeps
-	// those with a message after any stored consumer offset, and deletes them once no offset does so.
+	// DeleteSegments deletes up to count of a partition's oldest sealed segments. If a segment has a message after
+	// any stored consumer offset, the server postpones its deletion until no offset precedes that message.
 	DeleteSegments(ctx context.Context, t Topic, partition, count uint32) error
-	// Pin stores the gateway's own consumer offset. The server refuses one beyond the last message,
-	// and any in a log that has never had a message (code 4100).
+	// Pin stores the gateway's own consumer offset, the "pin", which thus limits DeleteSegments. The server refuses
+	// an offset beyond the last message, and any offset in a log that has never had a message (code 4100).
 	Pin(ctx context.Context, t Topic, partition uint32, offset uint64) error
-	// Pinned returns that offset. A node of a cluster may show an earlier state.
+	// Pinned returns the pin. A node of a cluster may show an earlier state.
 	Pinned(ctx context.Context, t Topic, partition uint32) (offset uint64, stored bool, err error)
-	// Pins returns that offset for each node of a cluster that stores the partition, and nothing for a
-	// single server. end is where the log ended when the offset was first stored.
+	// Pins returns the pin at each node of a cluster that stores the partition, and nothing for a single server. end
+	// is where the log ended when the pin was first stored.
 	Pins(ctx context.Context, t Topic, partition uint32, end uint64) ([]logstart.Replica, error)
 }
 
@@ -187,17 +192,16 @@ type Segments interface {
 // message that it cannot read back. The first send on each connection must then be
 // verified. Later sends on that connection go to the same server process and are safe.
 type TornWrites interface {
-	// SendOn is Send on the connection with a number that an earlier call returned, or
-	// on any connection for 0. It returns the number of the connection that it used, or
-	// ErrConnectionChanged.
+	// SendOn is Send on a particular connection. connection is a number that an earlier call returned, or 0 for any.
+	// SendOn returns the number of the connection that it used, or ErrConnectionChanged.
 	SendOn(ctx context.Context, connection uint64, t Topic, partition uint32, runs ...*Run) (uint64, error)
 	// Salvage looks for a message that polls by offset reject. logStart is the first
 	// offset of the log. It sends at most two polls.
 	Salvage(ctx context.Context, t Topic, partition uint32, offset, logStart uint64) (m iggcon.IggyMessage, found bool, err error)
 }
 
-// FailedWrites is for a server that, after failing to write to its disk, keeps the
-// change in memory and damages later writes. Only a restart of the server ends that.
+// FailedWrites is for a server that, after failing to write to its disk, keeps the change in memory and damages later
+// writes. The server stays in that state until it restarts.
 type FailedWrites interface {
 	// Unsaved reports whether a log ends with messages that the server failed to save,
 	// and the offset of the first one. It is more reliable if the send is known.

@@ -2,7 +2,7 @@ package driver
 
 import "context"
 
-// Cause is why a request is sent, as the label "cause" shows it. No logic may depend on it.
+// Cause says why a request is sent. It is the value of the metric label "cause". No logic may depend on it.
 type Cause string
 
 // The causes of requests.

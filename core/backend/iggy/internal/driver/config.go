@@ -5,8 +5,8 @@ import "time"
 // MaxName is the maximum length of a name, a password or a token, in bytes.
 const MaxName = 255
 
-// Config says how to reach one server. It has the values of a valid client.Config, which
-// describes the fields. That type is exported API, and its package is built on this one.
+// Config says how to reach one server. It has the values of a valid client.Config, which describes the fields. This
+// package cannot use client.Config itself, because the public package client imports this one.
 type Config struct {
 	Address, Username, Password, Token         string
 	TLS                                        TLS

@@ -1,8 +1,11 @@
 // Package driver defines what the gateway needs from an Iggy server. Each wire protocol
 // has one implementation, in a subpackage.
 //
-// The code above a driver never asks for the server's version. Where servers differ, it
-// asks for Capabilities.
+// The code above a driver never asks for the server's version. Where servers differ, it asks for Capabilities.
+//
+// A "send" is a request that appends messages to a partition, and a "poll" reads them. A "write" is any request that
+// changes the server's state. If a write gets no conclusive response, it is "unanswered". To "settle" it is to wait
+// until it has either taken effect or never will, so that the caller can look for the result.
 //
 // # Errors
 //
@@ -45,8 +48,8 @@ type Driver interface {
 	Close()
 	// Up reports whether the server is responding. It sends no request.
 	Up() bool
-	// Generation increases with every new connection, before its first request. The
-	// server may have restarted between two generations.
+	// Generation is a counter that increases with every new connection, before its first request. A restart of the
+	// server breaks all connections, so the server may have restarted if the value has changed.
 	Generation() uint64
 	// Stream returns a stream.
 	Stream(ctx context.Context, name string) (iggcon.Stream, error)
@@ -128,9 +131,9 @@ const (
 	Protocol010 Protocol = "0.10" // Iggy's binary protocol 0.12.2
 )
 
-// RunID identifies the server's process, so that a caller can detect a restart. It is ""
-// if the server does not say. For an unreachable server it returns an error instead,
-// because a later request could still tell.
+// RunID identifies the server's process, so that a caller can detect a restart. It is "" if the server refuses to
+// report its statistics. If the server is unreachable, RunID returns an error instead, because a later call could
+// still get the ID.
 func RunID(ctx context.Context, d Driver) (string, error) {
 	stats, err := d.Stats(ctx)
 	switch {

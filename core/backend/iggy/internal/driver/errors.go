@@ -65,7 +65,7 @@ type Unanswered struct {
 	// be called again after an error. If the server gives no proof, Settle logs a warning and
 	// returns nil after a timeout, although a proxy could still deliver the request.
 	Settle func(ctx context.Context) error
-	// Write says how the server failed to save a send (see FailedWrites).
+	// Write is set if the server has reported that it could not write the send to its disk (see FailedWrites).
 	Write WriteFailure
 }
 
@@ -110,9 +110,8 @@ func AsUnanswered(err error) *Unanswered {
 	return u
 }
 
-// Settled waits for the outcome of an unanswered request, and then returns nil. The
-// caller has to check whether the request took effect. Other errors are returned as
-// they are.
+// Settled takes the error of a write. If that is an *Unanswered, Settled waits for its Settle, and returns nil if
+// Settle succeeds. The caller then has to check whether the write took effect. In all other cases it returns err.
 func Settled(ctx context.Context, err error) error {
 	if u := AsUnanswered(err); u != nil && u.Settle(ctx) == nil {
 		return nil

@@ -42,8 +42,8 @@ type Polled struct {
 	Buffer Releaser
 }
 
-// Keep returns the result with the buffer that its response was read into. Without messages, it
-// releases the buffer instead.
+// Keep makes buf, into which the response was read, the Buffer of the result. If there are no messages, it releases
+// buf at once.
 func (p Polled) Keep(buf *Buffer) Polled {
 	if len(p.Messages) == 0 {
 		buf.Release()

@@ -24,8 +24,9 @@ type Layout interface {
 	SetOrigin(b []byte, micros uint64)
 }
 
-// Run is consecutive messages for a send, in the server's Layout. A driver writes its bytes to
-// the connection without copying them.
+// Run holds consecutive messages for a send, already encoded in the server's Layout. A batch is encoded once, before
+// it is queued, and one send can combine several runs. A driver writes their bytes to the connection without copying
+// them.
 type Run struct {
 	Bytes []byte
 	// Entries has an element for each message.
@@ -43,13 +44,13 @@ type RunEntry struct {
 
 const (
 	smallestRun = 1 << 10
-	// recordGrowth is about how much longer a message is than its record: the header, and the
-	// user headers of a transactional record with a key and a writer epoch.
+	// recordGrowth estimates how many bytes longer a message is than its Kafka record. It allows for the message
+	// header, and for the user headers of a transactional record with a key and a writer epoch.
 	//
 	// The SDK for Iggy 0.9 has no MessageHeaderSize, so this package does not compile with it. Do not just
 	// replace the constant: that SDK decodes Iggy 0.8's list of topics as empty, without an error.
 	recordGrowth = iggcon.MessageHeaderSize + 128
-	// maxExpectedRun is the most memory that the record count of a batch alone can claim.
+	// maxExpectedRun limits the memory that is reserved in advance on the basis of a batch's record count.
 	maxExpectedRun = 4 << 20
 )
 
@@ -57,7 +58,8 @@ const (
 // waits in a queue. There are four classes for each power of two, up to maxPooled.
 var runs [4*24 + 1]sync.Pool
 
-// sizeClass returns the smallest class that holds size bytes, and its capacity.
+// sizeClass returns the smallest class that holds size bytes, and its capacity. The capacities between two powers of
+// two are evenly spaced: 1,024 is followed by 1,280, 1,536, 1,792 and 2,048.
 func sizeClass(size int) (class, capacity int) {
 	size = max(size, smallestRun)
 	shift := bits.Len(uint(size-1)) - 3

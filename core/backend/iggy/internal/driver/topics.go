@@ -32,15 +32,16 @@ type Topics interface {
 // Topic names a topic of a stream.
 type Topic struct {
 	Stream, Name string
-	// Created is 0, or the topic's CreatedAt for a driver with Capabilities.Incarnations. A later
-	// topic of the same name then counts as missing.
+	// Created tells topics of the same name apart, for a driver with Capabilities.Incarnations. If it is the topic's
+	// CreatedAt, a later topic of that name counts as missing. 0 means whichever topic has the name.
 	Created uint64
 }
 
 // StagedPrefix begins the name that a topic has until it is ready. No Kafka topic can have such a name.
 const StagedPrefix = "kafka-gateway new "
 
-// IsStaged reports whether a topic is being created, or is left of an attempt. The next attempt in its stream deletes it then.
+// IsStaged reports whether a topic has a temporary name. Such a topic is either being created, or was left by a
+// failed creation. In the second case, the next creation in its stream deletes it.
 func IsStaged(name string) bool { return strings.HasPrefix(name, StagedPrefix) }
 
 // Unlimited is the MaxSize of a topic without a size limit.

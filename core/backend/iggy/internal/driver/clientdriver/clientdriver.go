@@ -1,4 +1,5 @@
-// Package clientdriver presents the types of the exported package client as those of a driver.
+// Package clientdriver adapts the public package client to the driver interfaces: it converts a client.Config, and
+// lets a client of Iggy 0.8 serve as a driver.Storage.
 package clientdriver
 
 import (

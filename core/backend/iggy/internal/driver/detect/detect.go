@@ -78,9 +78,9 @@ func (p prober) identify(ctx context.Context, c net.Conn) (driver.Protocol, erro
 	return p.askVersion(ctx)
 }
 
-// confirm08 tells server 0.8's response from the beginning of a longer one. It waits for
-// the rest of that, and for the response to an 0.8 ping on another connection. Only one
-// of them can arrive.
+// confirm08 is called after eight zero bytes have arrived on c. They are either the whole response of server 0.8, or
+// the beginning of a later server's header. So confirm08 waits for the rest of that header, and meanwhile sends an
+// 0.8 ping on another connection. A server responds in only one of these ways. The result is true for 0.8.
 func (p prober) confirm08(ctx context.Context, c net.Conn, rest []byte) (bool, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	pinged := make(chan error, 1)
@@ -96,8 +96,9 @@ func (p prober) confirm08(ctx context.Context, c net.Conn, rest []byte) (bool, e
 	return <-pinged == nil, err
 }
 
-// askVersion registers with a version that no server accepts. The refusal names the
-// versions that this one does. Any other response leaves the decision to the login of Iggy 0.9.
+// askVersion tells server 0.9 from 0.10. It logs in with a protocol version that no server accepts, because the
+// refusal names the versions that the server does accept. After any other response it assumes 0.9, and the driver's
+// own login will show whether that is right.
 func (p prober) askVersion(ctx context.Context) (driver.Protocol, error) {
 	request := codec.ProbeVersion()
 	frame.Seal(request.Frame, request.Command, frame.Sender{Client: [16]byte{1}})

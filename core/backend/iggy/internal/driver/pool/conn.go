@@ -37,25 +37,25 @@ type Response struct {
 	Repeated bool
 }
 
-// Conn is a connection with at most one request in flight: servers reorder pipelined
-// requests, and a cluster drops some. Iggy 0.8 keeps their order, but by default uses Nagle's
-// algorithm, so a second response waits 40 ms for the delayed ACK of the first. The one exception
-// is pingAhead. A goroutine reads all the time, so an idle connection notices at once that the
-// server has closed it.
+// Conn is a connection with at most one request in flight. Pipelining would not work: later servers reorder pipelined
+// requests, and a cluster drops some. Iggy 0.8 keeps their order, but by default uses Nagle's algorithm, so a second
+// response waits 40 ms for the delayed ACK of the first. Only pingAhead makes an exception.
+//
+// A goroutine reads all the time, so an idle connection notices at once that the server has closed it.
 type Conn struct {
 	socket   net.Conn
-	joined   *bufio.Writer // of socket; nil until it is needed
+	joined   *bufio.Writer // combines small writes to socket; nil until it is needed
 	protocol Protocol
 	session  Session
 	maxReply int64
 	// peer is the address by which the server lists this connection.
 	peer string
-	// number is the generation that began with this connection.
+	// number identifies the connection. It is the value to which the connection has raised Options.Generation.
 	number uint64
 
-	awaited   atomic.Pointer[exchange]
+	awaited   atomic.Pointer[exchange] // the request in flight, or nil
 	responses chan Response
-	// ahead is a ping whose response precedes the awaited one.
+	// ahead is an unanswered ping from pingAhead, or nil. Its response arrives before that of awaited.
 	ahead atomic.Pointer[sentPing]
 	// progress is that of the awaited exchange, or nil if it has made none.
 	progress atomic.Pointer[progress]
@@ -68,11 +68,11 @@ type Conn struct {
 	drained chan struct{} // closed when the reading goroutine has returned
 }
 
-// exchange is a sealed request.
+// exchange is a request that is ready to be written: Session.Seal has filled in its header.
 type exchange struct {
 	frame   []byte
 	payload [][]byte
-	number  uint64
+	number  uint64             // the Header.Number of its response
 	memory  *driver.PollMemory // may be nil
 	write   bool               // see Request.Write
 }
@@ -96,10 +96,12 @@ func newConn(socket net.Conn, protocol Protocol, session Session, maxReply int64
 	return c
 }
 
-// close never blocks. The first cause is kept.
+// close closes the socket without blocking. Only the first call has an effect.
 //
-// An unanswered write is discarded, or the kernel could deliver it after its retry. Any other connection
-// ends in order: a reset is sent only once, so during an outage it would leave the connection open on the server.
+// If a write is unanswered, close resets the connection, so that the kernel drops the unsent bytes. Otherwise the
+// kernel could deliver them after the caller has repeated the write. In all other cases, close shuts the connection
+// down normally. The kernel sends a reset only once, so a reset that is lost in an outage would leave the connection
+// open on the server.
 func (c *Conn) close(cause error) {
 	c.closing.Do(func() {
 		c.cause = cause
@@ -130,8 +132,8 @@ func (c *Conn) RoundTrip(frame []byte) (Response, error) {
 	return c.exchange(&exchange{frame: frame, number: c.session.Seal(frame)})
 }
 
-// Abandon is RoundTrip for a test of the server. With a response it returns the *LostError that
-// the loss of that response would have caused.
+// Abandon lets a self-test simulate a lost response. It is like RoundTrip, but returns the response together with the
+// *LostError that its loss would have caused.
 func (c *Conn) Abandon(frame []byte) (Response, error) {
 	e := &exchange{frame: frame, number: c.session.Seal(frame)}
 	response, err := c.exchange(e)
@@ -144,6 +146,7 @@ func (c *Conn) Abandon(frame []byte) (Response, error) {
 // Repeat is RoundTrip with the bytes and the number of a lost request.
 func (c *Conn) Repeat(lost *LostError) (Response, error) { return c.exchange(lost.request) }
 
+// exchange writes a request and waits for its response. The error matches ErrNotSent if no byte was written.
 func (c *Conn) exchange(e *exchange) (Response, error) {
 	c.writing.Store(e.write) // before the check, so that a concurrent close either sees the write or prevents it
 	if c.isClosed() {
@@ -183,7 +186,7 @@ func (c *Conn) pingAhead() (answered <-chan struct{}) {
 	return ping.answered
 }
 
-// write returns false only if no byte can have reached the server.
+// write writes a request to the socket. started is false only if no byte can have reached the server.
 func (c *Conn) write(e *exchange) (started bool, err error) {
 	if len(e.payload) == 0 && len(e.frame) < progressStep {
 		n, err := c.socket.Write(e.frame)
@@ -243,7 +246,8 @@ func (c *Conn) deliver(in *bufio.Reader, e *exchange, raw []byte, header Header)
 	if err != nil {
 		return readError(err)
 	}
-	// What came with the response must not be taken for the response to the next request.
+	// Any bytes that arrived together with the response are unsolicited. They are checked now, because they could
+	// later be mistaken for the response to the next request.
 	if extra, _ := in.Peek(in.Buffered()); len(extra) > 0 {
 		if err = c.protocol.Unsolicited(extra); err != nil {
 			c.close(err)
@@ -265,7 +269,7 @@ func readError(err error) error {
 	return fmt.Errorf("reading from the Iggy server: %w", err)
 }
 
-// firstAllocation is the most memory that a size field alone can claim.
+// firstAllocation limits the memory that is allocated in advance for the size in a response's header.
 const firstAllocation = 4 << 20
 
 // readBody reads size bytes, into buf if that is large enough. Beyond firstAllocation,

@@ -9,7 +9,7 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/transport"
 )
 
-// diagnoseInterval limits the extra connections that look for a wrong setting.
+// diagnoseInterval is the least time between two searches for a wrong setting, which open extra connections.
 const diagnoseInterval = 5 * time.Second
 
 // Use opens a session on a connection outside the lanes, and calls f unless it is nil. It ends
@@ -41,7 +41,8 @@ func (p *Pool) Dial(ctx context.Context) (net.Conn, error) {
 	return p.dialer.Dial(ctx)
 }
 
-// connect dials, and opens a session until ctx ends.
+// connect dials the server and authenticates, unless ctx ends first. With extendTimeouts, the pool's requests get
+// more time while the login runs.
 func (p *Pool) connect(ctx context.Context, session Session, extendTimeouts bool) (*Conn, error) {
 	socket, err := p.Dial(ctx)
 	if err != nil {

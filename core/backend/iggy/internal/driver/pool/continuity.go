@@ -2,9 +2,10 @@ package pool
 
 import "sync"
 
-// A new connection may lead to a restarted server, and a restart breaks every earlier connection. So
-// a response on an earlier connection shows that the server has not restarted for any that was opened
-// before its request was sent.
+// A new connection may lead to a restarted server, which some callers must know. A restart breaks all earlier
+// connections, so a response on an old connection rules it out. For example, a request is sent on connection 3 while
+// the newest connection is number 7. If it gets a response, connections 3 to 7 all lead to the same server process.
+// (A connection's number is also called its generation.)
 
 // continuity is the latest range of generations in which the server is known not to have restarted.
 type continuity struct {
@@ -12,13 +13,13 @@ type continuity struct {
 	first, last uint64
 }
 
-// observe records a response on the connection with a number, to a request that was sent in a generation.
+// observe records a response on a connection. sentIn is the generation at the time of its request.
 func (c *continuity) observe(connection, sentIn uint64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	switch {
 	case sentIn < c.first: // it may be from an earlier server process
-	case connection > c.last:
+	case connection > c.last: // no overlap with the known range, so a restart may lie in between
 		c.first, c.last = connection, sentIn
 	default:
 		c.first, c.last = min(c.first, connection), max(c.last, sentIn)

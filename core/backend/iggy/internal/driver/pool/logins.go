@@ -9,26 +9,28 @@ import (
 const (
 	// maxLoginTimeout is the limit up to which the timeout of a login grows.
 	maxLoginTimeout = 30 * time.Second
-	// A login waits for restFactor times the duration of the previous one. That includes
-	// the wait for the logins of other gateways, so together they leave the server most of its time.
+	// restFactor sets the "rest", the pause after a login in which the server can do other work. It lasts restFactor
+	// times the usual duration of a login. That duration includes waiting for the logins of other gateways, so all
+	// gateways together leave the server most of its time.
 	restFactor = 4
-	// Permanent connections wait only if logins take longer than slowLogin, and the first of a lane
-	// for at most maxFirstRest.
+	// Permanent connections rest only if logins take longer than slowLogin. The first connection of a lane rests for
+	// at most maxFirstRest.
 	slowLogin, maxFirstRest = 500 * time.Millisecond, 3 * time.Second
 )
 
-// logins adapts password logins to an overloaded server, which serves nothing while it hashes a
-// password. It hashes that of an abandoned login all the same, so retries with a fixed timeout can
-// keep it busy without ever succeeding. The zero value is ready to use.
+// logins adapts the timeouts and the pace of password logins to an overloaded server. The server serves nothing while
+// it hashes a password, and finishes the hash even if the client has given up. Retries with a fixed timeout could
+// therefore keep it busy without ever succeeding. The zero value is ready to use.
 type logins struct {
 	// cheap turns the adaptation off, for logins with a token.
 	cheap bool
 
 	mu   sync.Mutex
-	last time.Duration // of the previous login
-	// succeeded has the durations of the last two successful ones. One alone can be the end of an outage.
+	last time.Duration // the duration of the previous login
+	// succeeded has the durations of the last two successful logins. A single slow login says little about the
+	// server's load, because it may have waited for the end of an outage.
 	succeeded [2]time.Duration
-	ended     time.Time // of the last successful one
+	ended     time.Time // when the last successful login ended
 }
 
 // begin returns the context of a login. Its timeout is twice the duration of the previous login,

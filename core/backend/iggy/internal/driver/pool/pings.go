@@ -5,11 +5,13 @@ import (
 	"time"
 )
 
-// pings fires when a connection needs a ping. If requests have to wait for a ping, there are fewer
-// while responses are slow, and the connections of a lane do not all send theirs together.
+// pings is a timer that fires when a connection needs a ping. A request has to wait while its connection pings. So
+// the interval grows while responses are slow, and has a random part, which keeps the connections of a lane from
+// pinging at the same time.
 type pings struct {
 	*time.Timer
-	// required is Options.OnlyPingsCount. latest is then when even a busy connection has to ping.
+	// required is true if only pings count as heartbeats (Options.OnlyPingsCount). Even a busy connection must then
+	// ping by the time latest.
 	required bool
 	latest   time.Time
 }
@@ -18,7 +20,7 @@ func newPings(required bool) *pings {
 	return &pings{time.NewTimer(pingInterval), required, time.Now().Add(pingInterval)}
 }
 
-// sent schedules the ping after one that has just ended.
+// sent schedules the next ping. began is the start of the ping that has just been sent.
 func (p *pings) sent(began time.Time) {
 	took := time.Since(began)
 	slack := min(2*took, pingInterval)
@@ -26,7 +28,7 @@ func (p *pings) sent(began time.Time) {
 	p.Reset(pingInterval - took + rand.N(slack+1)) // #nosec G404 -- jitter
 }
 
-// postpone is called after any other request.
+// postpone delays the next ping after another request, which has shown that the connection works.
 func (p *pings) postpone() {
 	if p.required {
 		p.Reset(min(pingInterval, time.Until(p.latest)))

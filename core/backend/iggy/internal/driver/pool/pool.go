@@ -47,7 +47,7 @@ type Options struct {
 	Priority bool
 	// LoginsBlock extends the timeouts of requests while one of the pool's logins runs.
 	LoginsBlock bool
-	// OnlyPingsCount is true if the server takes no other request for a heartbeat.
+	// OnlyPingsCount is true if the server counts only pings as heartbeats, so that busy connections must ping too.
 	OnlyPingsCount bool
 	// PipelinedPings is true if the server gives a ping an empty response before it begins the
 	// connection's next request. While responses are slow, requests then do not wait for pings.
@@ -57,7 +57,7 @@ type Options struct {
 	Diagnose func(context.Context, transport.Dialer, error) error
 }
 
-// Pool is safe for concurrent use.
+// Pool is the connections to one server. It is safe for concurrent use.
 type Pool struct {
 	*state
 	cfg        driver.Config
@@ -71,7 +71,7 @@ type Pool struct {
 	queues  [laneCount]chan *call
 	demand  [laneCount]chan struct{} // wakes any of the lane's idle spare workers
 
-	loginPermit chan struct{}
+	loginPermit chan struct{} // holds a token while a worker logs in
 	logins      logins
 	diagnoses   rate.Sometimes
 

@@ -23,11 +23,11 @@ type Protocol interface {
 // session from one connection to the next, so a protocol can resume it. One goroutine uses
 // it at a time.
 type Session interface {
-	// Open authenticates a new connection. It returns the address by which the server lists
-	// the connection, or "" for its local address. The pool does not start with an error for
-	// which transport.IsFinal is true.
+	// Open authenticates a new connection. It returns the address by which the server lists the connection, or "" if
+	// that is its local address. An error for which transport.IsFinal is true makes Pool.WaitUp fail.
 	Open(c *Conn) (peer string, err error)
-	// Seal writes the sender into a request's header. It returns the Header.Number of the response.
+	// Seal writes the session's identity and the next request number into a request's header. It returns the
+	// Header.Number that the response will have.
 	Seal(frame []byte) (number uint64)
 	// Close ends the session on a working connection, which is closed afterwards.
 	Close(c *Conn)
@@ -47,11 +47,11 @@ type Verdict uint8
 const (
 	// Answered passes the response to the caller.
 	Answered Verdict = iota
-	// AnsweredLast does too, but the connection cannot carry another request.
+	// AnsweredLast passes the response to the caller, but the connection cannot carry another request.
 	AnsweredLast
 	// Dropped means that the server has ended the session, and the request had no effect.
 	Dropped
-	// Undecided means that the response tells as little as a lost one.
+	// Undecided means that the response does not show whether the request had an effect. It counts as lost.
 	Undecided
 	// Pending means that the result is not final yet. The pool repeats the same bytes on the same
 	// connection, until the request timeout makes the request Undecided.

@@ -8,7 +8,7 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
 )
 
-// attempts is how many connections a request tries that turn out to be closed.
+// attempts is how often Do tries a request whose connection closes before anything is sent.
 const attempts = 3
 
 // The causes of backend.ErrUnavailable for a request that got no connection.
@@ -37,12 +37,11 @@ type Request struct {
 	Name Name
 
 	Lane Lane
-	// Slot, unless it is 0, picks one of the lane's connection slots. Equal values pick the same,
-	// but a permanent slot stands in for a spare one that is not ready, and the first for any
-	// while logins are slow.
+	// Slot, unless it is 0, picks one of the lane's connection slots. Equal values pick the same slot, unless that
+	// slot has no connection at the moment. Pool.pick may then choose a substitute.
 	Slot uint64
-	// Connection, unless it is 0, is the Response.Connection of an earlier request with the same
-	// Slot. If the slot has another one by now, the request fails with driver.ErrConnectionChanged.
+	// Connection, unless it is 0, is the Response.Connection of an earlier request with the same Slot. If the slot
+	// has a different connection by now, the request fails with driver.ErrConnectionChanged.
 	Connection uint64
 
 	// Memory optionally provides the memory for the response.
@@ -116,7 +115,8 @@ func (p *Pool) try(ctx context.Context, c *call) error {
 	}
 }
 
-// enqueue hands a call to a worker. It fails at once while the lane is closed.
+// enqueue hands a call to a worker, and waits up to the request timeout for a free one. It fails at once if the lane
+// has no connection, or the server does not respond.
 func (p *Pool) enqueue(ctx context.Context, c *call) error {
 	queue, demand := p.queues[c.Lane], p.demand[c.Lane]
 	var timeout <-chan time.Time
@@ -124,6 +124,7 @@ func (p *Pool) enqueue(ctx context.Context, c *call) error {
 		if c.Slot != 0 {
 			queue, demand = p.pick(c.Lane, c.Slot).pinned, nil
 		}
+		// A free worker takes the call at once. The timer is created only if the call has to wait.
 		if timeout == nil {
 			select {
 			case queue <- c:
@@ -147,8 +148,10 @@ func (p *Pool) enqueue(ctx context.Context, c *call) error {
 	return driver.Unavailable(ErrUnreachable)
 }
 
-// pick returns the worker for a slot. No request waits for a spare connection, whose login may
-// fail, or for a slow login: pick asks for it, and returns a permanent worker meanwhile.
+// pick returns the worker for a slot. If that worker has no connection, the request could wait for long: the login of
+// a spare worker may fail, and any login may be slow. In those two cases, pick asks the worker to connect, and
+// returns a permanent worker instead. If that has no connection either and logins are slow, it returns the lane's
+// first worker, which connects before the others.
 func (p *Pool) pick(lane Lane, slot uint64) *worker {
 	workers := p.workers[lane]
 	w := workers[slot%uint64(len(workers))]

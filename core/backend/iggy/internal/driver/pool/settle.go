@@ -19,19 +19,21 @@ import (
 var Pacing = backoff.Policy{First: 5 * time.Millisecond, Max: 200 * time.Millisecond}
 
 const (
-	// blindWait replaces the wait for a closed connection if the user cannot list clients.
+	// blindWait is the fixed time that Await waits if the Iggy user may not list clients.
 	blindWait = time.Second
-	// silenceWait follows a timeout even if the connection is not listed. A 0.8 server that verifies
-	// heartbeats removes a silent client from the list before it reads that client's requests.
+	// silenceWait is an extra wait after a timeout, once the connection is no longer listed. If server 0.8 verifies
+	// heartbeats, it removes a silent client from the list before it reads that client's remaining requests.
 	silenceWait = 100 * time.Millisecond
 )
 
-// Settler waits until the server can no longer read the requests of a closed connection. A paused
-// server reads them when it resumes, however late. It lists a connection until the loop that reads
-// its requests has ended. A restarted server lists none of the earlier connections.
+// Settler waits until the server can no longer read the requests of a connection that the gateway has closed.
+//
+// Closing the connection does not cancel a write. A paused server reads the request when it resumes, however late
+// that is. But the server lists a connection among its clients until the loop that reads its requests has ended, and
+// a restarted server lists none of the earlier connections. So Settler waits until the connection is off that list.
 type Settler struct {
-	// Timeout is how long a responding server may keep listing the connection. It can list one forever:
-	// if it has missed the connection's reset, or cannot send the response that moved it between its shards.
+	// Timeout limits the wait while the server responds. The server can list a closed connection forever: if it has
+	// missed the connection's reset, or cannot send the response that moved the connection between its shards.
 	Timeout time.Duration
 	Log     *zap.Logger
 	warned  sync.Once
@@ -64,7 +66,7 @@ func (c ClosedConn) evict(ctx context.Context, limit time.Duration) time.Duratio
 // Await returns once the server no longer lists a connection, or with a warning after Timeout. It waits
 // for an unreachable server until ctx ends.
 func (s *Settler) Await(ctx context.Context, c ClosedConn) error {
-	var waited time.Duration   // for a server that responds
+	var waited time.Duration   // counts only the time in which the server responded
 	var evicting time.Duration // the last eviction, which counts only if the server responds afterwards
 	for attempt := range Pacing.Attempts(ctx) {
 		clients, err := c.List(ctx)

@@ -15,9 +15,9 @@ import (
 type snapshot struct {
 	// open is true for the lanes that accept requests.
 	open [laneCount]bool
-	// complete is true if each lane has a connection, and up if they are also open.
+	// complete is true if each lane has a connection. up is true if, in addition, the lanes accept requests.
 	complete, up bool
-	// prioritized is true unless the lane Priority lacks its connection.
+	// prioritized is true if the lane Priority has its connection, or is not in use.
 	prioritized bool
 	// failure is why the last attempt to connect failed, or nil if it succeeded.
 	failure error
@@ -37,13 +37,14 @@ type state struct {
 	remindEvery time.Duration
 
 	latest       atomic.Pointer[snapshot]
-	lastResponse atomic.Int64 // on the pool's clock
-	// silent is true from a timeout without any concurrent response until the next response.
+	lastResponse atomic.Int64 // when the server last responded, as a value of timeouts.now
+	// silent is true if the server seems frozen: a request has timed out, and no connection got a response meanwhile.
+	// All lanes then refuse requests, until the next response or login.
 	silent atomic.Bool
 
 	mu        sync.Mutex
 	conns     map[*Conn]Lane
-	holding   bool                    // new connections of the lane Send are held
+	holding   bool                    // set by HoldSends: new connections of the lane Send take no requests yet
 	held      map[*Conn]chan struct{} // closed when the connection may take requests
 	failure   error
 	wasUp     bool
@@ -178,7 +179,8 @@ func (s *state) responded(at time.Duration) {
 	}
 }
 
-// timedOut closes all lanes if no response has arrived since the request started.
+// timedOut records the timeout of a request that began at start. If no connection has had a response since then, the
+// server counts as silent.
 func (s *state) timedOut(start time.Duration) {
 	s.update(transport.ErrTimeout, func() {
 		if s.lastResponse.Load() < int64(start) {

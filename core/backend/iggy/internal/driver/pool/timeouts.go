@@ -9,9 +9,11 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/transport"
 )
 
-// timeouts decides when a request has timed out. A server does one thing at a time, so a request
-// does not time out while the server works on a slow one. That would cut all connections to a
-// server that does what it was asked for. Times are durations since epoch.
+// timeouts decides when a request has timed out.
+//
+// While the server works on a slow request, such as the creation of many partitions, all other requests wait. If
+// those timed out, the pool would cut its connections to a healthy server. So their timeouts count only from the
+// expected end of that work. All times are durations since epoch.
 type timeouts struct {
 	request, connect time.Duration
 	epoch            time.Time
@@ -19,10 +21,10 @@ type timeouts struct {
 	mu sync.Mutex
 	// working has the expected end of each slow request in flight.
 	working map[*Request]time.Duration
-	// busyUntil is when the work of the other slow requests ended, or will end.
+	// busyUntil is when the work of the slow requests that are no longer in flight has ended, or will end.
 	busyUntil time.Duration
-	logins    int
-	loginEnd  time.Duration
+	logins    int           // the number of logins in progress
+	loginEnd  time.Duration // when the last login ended
 }
 
 func newTimeouts(cfg driver.Config) *timeouts {
@@ -49,8 +51,9 @@ func (t *timeouts) beginWork(r *Request) (end func()) {
 	}
 }
 
-// beginLogin records a login that blocks the server. On a busy machine that can outlast a short
-// request timeout. Each login would then time out another connection, and cause the next login.
+// beginLogin records a login that blocks the server. On a busy machine, a login can take longer than a short request
+// timeout. Without extra time, it would make a request on another connection time out. That connection would log in
+// again, and cause the next timeout.
 func (t *timeouts) beginLogin() (end func()) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -86,12 +89,13 @@ type watchdog struct {
 	pool  *Pool
 	conn  *Conn
 	timer *time.Timer
-	start atomic.Int64 // of the request in flight, or idle
+	start atomic.Int64 // when the request in flight began, or the constant idle
 }
 
 const (
 	idle = -1
-	// checksPerTimeout leaves a ping from the first check the time to return before the last.
+	// checksPerTimeout is how often the watchdog checks within one request timeout. The first check may send a ping
+	// (see Pool.lastProgress), whose response can then arrive before the last check.
 	checksPerTimeout = 3
 )
 

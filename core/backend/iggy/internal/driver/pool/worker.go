@@ -15,8 +15,8 @@ import (
 
 const (
 	firstBackoff = 20 * time.Millisecond
-	// A refused login is costly for the server, so the next one waits longer. The first delay is
-	// short enough for a node of a cluster that only lags behind.
+	// After the server has refused a login, the next attempt waits longer, because a login is costly for the server.
+	// The first delay is still short, because a node of a cluster may refuse only while it lags behind.
 	firstRefusedBackoff, refusedBackoff = 2 * time.Second, 5 * time.Second
 	// stableAfter is how long a connection must last to reset the backoff.
 	stableAfter = time.Second
@@ -25,7 +25,7 @@ const (
 	// pingInterval is how long a connection is idle before a ping. A server that verifies heartbeats
 	// may drop a client after 6 s.
 	pingInterval = 2 * time.Second
-	// slowRequest is the time of a request beside which the 40 ms that Conn.pingAhead can cost are small.
+	// slowRequest is the duration of a round trip from which Conn.pingAhead is worth the 40 ms that it can cost.
 	slowRequest = 200 * time.Millisecond
 )
 
@@ -41,15 +41,16 @@ type worker struct {
 	first bool
 	// spare is true if the worker connects only on demand, also after it has lost a connection.
 	spare  bool
-	demand chan struct{}
+	demand chan struct{} // asks this spare worker to connect
 	// ready is true while the worker has a connection that takes requests.
 	ready atomic.Bool
 
-	session  Session // nil if the next connection needs a new one
-	failures int
-	took     time.Duration // the last round trip
+	session  Session       // nil if the next connection needs a new one
+	failures int           // determines the backoff
+	took     time.Duration // the duration of the last round trip
 }
 
+// run connects, serves requests and reconnects, until the pool is closed.
 func (w *worker) run(ctx context.Context) {
 	p := w.pool
 	for again := false; w.awaitDemand(ctx) && w.awaitPermit(ctx); again = true {
@@ -107,7 +108,7 @@ func (w *worker) awaitPermit(ctx context.Context) bool {
 		permit, rested := p.loginPermit, (<-chan time.Time)(nil)
 		switch {
 		case w.lane == Priority:
-		case !s.prioritized, !w.first && !s.complete:
+		case !s.prioritized, !w.first && !s.complete: // more urgent connections are missing
 			permit = nil
 		case rest > 0:
 			permit, rested = nil, time.After(rest)
@@ -117,7 +118,7 @@ func (w *worker) awaitPermit(ctx context.Context) bool {
 			if s == p.state.current() {
 				return true
 			}
-			<-permit // the login that it has waited for changes the rest
+			<-permit // another login may have ended meanwhile, and begun a new rest
 		case <-s.replaced:
 		case <-rested:
 		case <-ctx.Done():
@@ -186,15 +187,16 @@ func (w *worker) serve(ctx context.Context, c *Conn, allowed <-chan struct{}) {
 	}
 }
 
-// mayPingAhead reports whether a request should be able to follow the next ping. Nagle's algorithm
-// can hold its response back for another round trip, so two must fit into the request timeout.
+// mayPingAhead reports whether the next ping should be pipelined, so that a request need not wait for it. Nagle's
+// algorithm can delay that request's response by another round trip, so two round trips must fit into the request
+// timeout.
 func (w *worker) mayPingAhead(c *Conn) bool {
 	return w.pool.opts.PipelinedPings && w.took >= slowRequest && 2*w.took < w.pool.timeouts.request && c.ahead.Load() == nil
 }
 
-// pingAhead pings a slow server, and returns a call that arrives before the response, or nil. That
-// call, or else the next ping, then shows whether the server is alive. Once the ping is overdue,
-// the connection may be dead, and takes no call until the response arrives.
+// pingAhead pings a slow server. If a call arrives before the response, pingAhead returns it at once, and the call's
+// own timeout then detects a dead connection. Otherwise it returns nil when the ping has ended. Once the response is
+// overdue, the connection may be dead, so pingAhead accepts no more calls.
 func (w *worker) pingAhead(c *Conn, timer *watchdog, shared, pinned <-chan *call) *call {
 	start := w.pool.timeouts.now()
 	timer.arm(start)
@@ -218,6 +220,7 @@ func (w *worker) pingAhead(c *Conn, timer *watchdog, shared, pinned <-chan *call
 	}
 }
 
+// answer executes a call, and passes the result to the caller that waits for it.
 func (w *worker) answer(c *Conn, timer *watchdog, call *call) {
 	if call.Connection != 0 && call.Connection != c.number {
 		call.done <- driver.Unavailable(driver.ErrConnectionChanged)
@@ -265,7 +268,7 @@ func (w *worker) await(c *Conn, timer *watchdog, r *Request, e *exchange) (Respo
 	for pause := firstRepeat; ; pause = min(2*pause, maxRepeat) {
 		response, err := w.roundTrip(c, timer, r, e)
 		if err != nil {
-			return Response{}, Undecided, cmp.Or(pending, err) // a repetition that was not sent proves nothing
+			return Response{}, Undecided, cmp.Or(pending, err) // even if the repetition was not sent, the first request was
 		}
 		response.Repeated = pending != nil
 		verdict, err := w.judge(r, response)

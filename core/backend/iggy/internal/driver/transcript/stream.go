@@ -11,19 +11,19 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/vsr/frame"
 )
 
-// rest is the body size of a message after which the stream's boundaries are unknown. Whatever follows
-// could be part of a body, so it is skipped.
+// rest is a body size that covers the remainder of the stream. It follows a header that cannot be parsed: the
+// boundaries of later messages are then unknown, and any byte could belong to a secret body.
 const rest = 1 << 62
 
-// stream splits one direction of a connection into messages.
+// stream splits the bytes of one direction of a connection into requests or responses, and describes each in a line.
 type stream struct {
-	// describe gets the beginning of a message. It returns how long that must be at least, and once it is,
-	// a line and the number of bytes that follow.
+	// describe gets the bytes of a message that have been collected so far, and returns how many it needs. Once head
+	// has that many, it also returns the line, and the number of the message's remaining bytes.
 	describe func(head []byte) (need int, line string, skip int64)
 	// quote returns the bytes of an unexpected message as text, or "" if they may be secret. It may be nil.
 	quote func(head []byte) string
-	head  []byte
-	skip  int64
+	head  []byte // the collected beginning of the current message
+	skip  int64  // the bytes that remain of the previous message
 }
 
 // incomplete describes the message within whose header the stream has ended.
@@ -35,6 +35,7 @@ func (s *stream) incomplete() string {
 	return line
 }
 
+// feed consumes the next bytes of the stream, and calls note for each message whose beginning they complete.
 func (s *stream) feed(p []byte, note func(line string)) {
 	for {
 		skipped := min(s.skip, int64(len(p)))
@@ -58,7 +59,7 @@ func (s *stream) feed(p []byte, note func(line string)) {
 	}
 }
 
-// streamsFor returns the streams of a connection that begins with a request.
+// streamsFor returns the two streams of a connection. first, its first request, shows the protocol.
 func streamsFor(first []byte) (requests, responses *stream) {
 	if len(first) >= frame.HeaderSize {
 		if _, _, size, ok := frame.ParseRequest(first); ok && size == int64(len(first)-frame.HeaderSize) {

@@ -16,7 +16,8 @@ import (
 	"time"
 )
 
-// Transcript is the operating system's network, as a transport.Observer. It is safe for concurrent use.
+// Transcript is a network.Network that dials through the operating system, and describes the traffic as a
+// transport.Observer. It is safe for concurrent use.
 type Transcript struct {
 	began       time.Time
 	connections atomic.Int64

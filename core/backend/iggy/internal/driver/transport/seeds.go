@@ -6,9 +6,9 @@ import (
 	"sync"
 )
 
-// First calls try for all seeds at once, so that a silent one delays nothing. It returns
-// the first result that is a success or a final error, and cancels the other calls.
-// Otherwise it returns all errors, on one line.
+// First calls try for all seed addresses at once, so that a silent server delays nothing. It returns the first result
+// that is a success or a final error (see IsFinal), and cancels the other calls. Otherwise it returns all errors, on
+// one line.
 func First[S, T any](ctx context.Context, seeds []S, try func(context.Context, S) (T, error)) (T, error) {
 	type result struct {
 		value T

@@ -56,7 +56,7 @@ func NewDialer(on network.Network, address string, cfg driver.TLS) (Dialer, erro
 	return d, nil
 }
 
-// conn closes its socket directly, because a TLS close alert can block.
+// conn is a TLS connection whose Close skips the TLS close alert, because sending that can block.
 type conn struct {
 	*tls.Conn
 	socket net.Conn
@@ -193,9 +193,9 @@ func (d Dialer) Ping08(ctx context.Context) error {
 // diagnoseTimeout limits Diagnose.
 const diagnoseTimeout = time.Second
 
-// Diagnose returns a *driver.ConfigError if an attempt failed with cause because only
-// one side uses TLS, and cause otherwise. Iggy just closes such a connection, or stays
-// silent, so Diagnose tries the other mode. It sends no credentials.
+// Diagnose checks whether an attempt to connect has failed because only one side uses TLS. Iggy just closes such a
+// connection, or stays silent, so Diagnose tries the other mode. It returns a *driver.ConfigError if that works, and
+// otherwise cause, the error of the attempt. It sends no credentials.
 func (d Dialer) Diagnose(ctx context.Context, cause error) error {
 	if !Diagnosable(cause) {
 		return cause

@@ -4,8 +4,8 @@
 // Iggy's Go SDK has no deadlines, does not reconnect, and cannot cancel a call to an unresponsive server. The
 // driver therefore uses only the SDK's types and response decoders.
 //
-// Iggy 0.8.0 reuses the IDs of topics and users, so the driver uses names. An update with max_topic_size 0
-// deletes sealed segments, so it never sends 0.
+// Iggy 0.8.0 reuses the IDs of topics and users, so the driver uses names. An update with max_topic_size 0 deletes
+// sealed segments, so the driver never sends 0.
 //
 // # Failed writes
 //

@@ -13,11 +13,10 @@ import (
 
 // tornWrites implements driver.TornWrites.
 //
-// A server that is killed between writing messages and writing their index has them in
-// its segment but not in its index. It assigns their offsets again. The first message
-// that gets such an offset is then read together with the leftovers before it. Polls by
-// offset reject that, although the message is intact and may have been acknowledged.
-// Polls by timestamp do not check, and return both.
+// If the server is killed after writing messages but before writing their index, those messages remain in the
+// segment, and the server assigns their offsets again. When it reads the first new message with such an offset, it
+// also reads the leftovers before it. A poll by offset rejects that result, although the new message is intact and
+// may have been acknowledged. A poll by timestamp does not check it, and returns both the leftovers and the message.
 type tornWrites struct{ pinnedMessages }
 
 // pinnedMessages can send on a given connection.
@@ -26,6 +25,7 @@ type pinnedMessages interface {
 	SendOn(ctx context.Context, connection uint64, t driver.Topic, partition uint32, runs ...*driver.Run) (uint64, error)
 }
 
+// Salvage implements driver.TornWrites. It polls by timestamp, from just after the previous message.
 func (w tornWrites) Salvage(ctx context.Context, t driver.Topic, partition uint32, offset, logStart uint64) (m iggcon.IggyMessage, found bool, err error) {
 	micros := uint64(0)
 	if offset > logStart {
@@ -47,9 +47,9 @@ func (w tornWrites) Salvage(ctx context.Context, t driver.Topic, partition uint3
 	return m, found, nil
 }
 
-// lastOfDuplicates returns the last message, if both it and an earlier one have the
-// offset. Had the earlier messages been incomplete, their lengths would point into the
-// middle of the last one, and it would not have been decoded with that offset.
+// lastOfDuplicates returns the last message, if both it and an earlier message have the given offset. That also shows
+// that the earlier messages are complete. Otherwise their lengths would point into the middle of the last message,
+// which would then not have been decoded with that offset.
 func lastOfDuplicates(messages []iggcon.IggyMessage, offset uint64) (iggcon.IggyMessage, bool) {
 	hasOffset := func(m iggcon.IggyMessage) bool { return m.Header.Offset == offset }
 	last := len(messages) - 1

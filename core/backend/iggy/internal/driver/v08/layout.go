@@ -73,7 +73,7 @@ func decodeMessage(m *iggcon.IggyMessage, b []byte) (size uint64) {
 // parsePolled reads the response to a poll, and reuses the memory of into for its messages. The
 // error wraps driver.ErrBadReply.
 func parsePolled(into []iggcon.IggyMessage, body []byte) (driver.Polled, error) {
-	if len(body) < polledHead { // even an empty one must not pass for an empty log
+	if len(body) < polledHead { // an empty body is malformed too, and does not mean an empty log
 		return driver.Polled{}, fmt.Errorf("%w: %d bytes about messages", driver.ErrBadReply, len(body))
 	}
 	stated, rest := int64(le.Uint32(body[12:])), body[polledHead:]

@@ -24,7 +24,8 @@ func (d *Driver) lane(t driver.Topic, usual pool.Lane) pool.Lane {
 	return usual
 }
 
-// pollLane keeps polls for the last message off the priority lane. The journal never waits for one.
+// pollLane returns the lane for a poll. The journal never waits for a poll for the last message, so such a poll does
+// not use the priority lane.
 func (d *Driver) pollLane(t driver.Topic, from iggcon.PollingStrategy) pool.Lane {
 	if from.Kind == iggcon.POLLING_LAST {
 		return pool.Poll
@@ -38,7 +39,7 @@ func (d *Driver) Send(ctx context.Context, t driver.Topic, partition uint32, run
 	return driver.Receipt{}, err
 }
 
-// SendOn is that of driver.TornWrites. The partition selects the connection slot.
+// SendOn implements the method of driver.TornWrites. The topic and partition select the connection slot.
 func (d *Driver) SendOn(ctx context.Context, connection uint64, t driver.Topic, partition uint32, runs ...*driver.Run) (uint64, error) {
 	if err := checkNames(t.Stream, t.Name); err != nil {
 		return 0, err
@@ -50,7 +51,7 @@ func (d *Driver) SendOn(ctx context.Context, connection uint64, t driver.Topic, 
 	defer buf.Release()
 	var payload [][]byte
 	buf.Bytes, payload = sendFrame(buf.Bytes, t, partition, runs)
-	slot := maphash.Comparable(d.seed, t)/2 + uint64(partition) + 1 // a topic's partitions take turns
+	slot := maphash.Comparable(d.seed, t)/2 + uint64(partition) + 1 // never 0, and consecutive for a topic's partitions
 	response, err := d.do(ctx, pool.Request{
 		Frame: buf.Bytes, Payload: payload, Write: true, Name: pool.NameSend,
 		Lane: d.lane(t, pool.Send), Slot: slot, Connection: connection,

@@ -33,8 +33,8 @@ func (protocol) ParseHeader(header []byte) (pool.Header, error) {
 	return pool.Header{Status: le.Uint32(header), BodySize: int64(le.Uint32(header[4:]))}, nil
 }
 
-// Unsolicited always closes the connection, because responses have no request numbers. A server
-// that shuts down gracefully sends one to every client.
+// Unsolicited always closes the connection: responses have no request numbers, so later ones could not be matched. A
+// server that shuts down gracefully sends an unsolicited error to every client.
 func (protocol) Unsolicited(start []byte) error {
 	if len(start) >= headerSize && ierror.Code(le.Uint32(start)) == ierror.DisconnectedCode {
 		return errStopping
@@ -98,8 +98,8 @@ func rejectsSend(code ierror.Code) bool {
 	return false
 }
 
-// outOfStep reports whether the server may have left the rest of the request unread after a
-// code. It would take that for the next request.
+// outOfStep reports whether the server may have sent an error code without reading the whole request. It would then
+// misread the remaining bytes as the next request, so the connection cannot be used again.
 func outOfStep(code ierror.Code) bool {
 	return code == ierror.InvalidCommandCode || code == ierror.InvalidFormatCode || code == ierror.InvalidIdentifierCode
 }

@@ -78,7 +78,8 @@ func checkNames(names ...string) error {
 	return nil
 }
 
-// do sends a request. Errors are as package driver describes them.
+// do sends a request. Errors are as package driver describes them. In particular, the error is a *driver.Unanswered
+// if the response to a write was lost, or if the server failed to write a send to its disk.
 func (d *Driver) do(ctx context.Context, r pool.Request) (pool.Response, error) {
 	response, err := d.Pool.Do(ctx, r)
 	if err == nil {
@@ -96,7 +97,7 @@ func (d *Driver) do(ctx context.Context, r pool.Request) (pool.Response, error) 
 		return pool.Response{}, err
 	}
 	if r.Name == pool.NameSend && driver.Code(err) != 0 {
-		// Callers send again without logging the error.
+		// Callers repeat the send without logging the error, so it is logged here.
 		d.storeFailures.Do(func() { d.log.Error("the Iggy server fails to store messages; its own log says why", zap.Error(err)) })
 	}
 	return pool.Response{}, &driver.Unanswered{Cause: err, Write: failure, Settle: func(ctx context.Context) error { return d.Settle(ctx, err) }}

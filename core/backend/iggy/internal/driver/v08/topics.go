@@ -158,8 +158,8 @@ func (d *Driver) Create(ctx context.Context, t driver.Topic, partitions uint32, 
 	return d.Describe(ctx, t)
 }
 
-// settings never sends the size limit 0. That means the server's default for a new topic, and
-// deletes all sealed segments in an update.
+// settings appends the settings of a topic. It replaces the size limit 0 with Unlimited, because 0 means the server's
+// default in a creation, and deletes all sealed segments in an update.
 func (r request) settings(compression uint8, retention driver.Retention, replicas uint8, name string) request {
 	return r.u8(compression).u64(uint64(retention.Expiry)).u64(cmp.Or(retention.MaxSize, driver.Unlimited)).u8(replicas).name(name)
 }
@@ -183,8 +183,8 @@ func (d *Driver) AddPartitions(ctx context.Context, t driver.Topic, count uint32
 	return d.grow(ctx, t, topic.PartitionsCount+count)
 }
 
-// grow adds partitions until a topic has want. It settles a lost request and counts again, so
-// it never returns a *driver.Unanswered.
+// grow adds partitions until the topic has want of them. After an unanswered request, it waits for the outcome and
+// counts the partitions again, so it never returns a *driver.Unanswered.
 func (d *Driver) grow(ctx context.Context, t driver.Topic, want uint32) error {
 	for have, failures := uint32(0), 0; ; {
 		topic, err := d.Describe(ctx, t)

@@ -25,6 +25,7 @@ type Tail func(from iggcon.PollingStrategy, count uint32) (driver.Polled, error)
 // Without a known FailedSend, it misses a failed write that was the first of its
 // segment or that directly followed another failed write.
 func (t Tail) Unsaved(known driver.FailedSend) (from uint64, unsaved bool, err error) {
+	// A poll past the end returns only the offset of the last message.
 	polled, err := t.poll(iggcon.OffsetPollingStrategy(math.MaxUint64), 1)
 	end := polled.Current + 1
 	if err != nil || end < known.End {
@@ -34,7 +35,7 @@ func (t Tail) Unsaved(known driver.FailedSend) (from uint64, unsaved bool, err e
 	if err != nil || last == nil {
 		return 0, false, err
 	}
-	// All messages of a send have the same timestamp.
+	// Find the first offset of the last send. All messages of a send have the same timestamp.
 	polled, err = t.poll(iggcon.TimestampPollingStrategy(max(last.Timestamp, 1)-1), 1)
 	if err != nil {
 		return 0, false, err
@@ -50,11 +51,10 @@ func (t Tail) Unsaved(known driver.FailedSend) (from uint64, unsaved bool, err e
 	return from, unsaved, err
 }
 
-// servedFromMemory tests the messages of the last send with a poll by timestamp that
-// starts in the send before it. The server reads that range from disk, and appends what
-// it holds of a failed send. If the segment write failed, the disk read returns
-// nothing, so the earlier send is missing. If the index write failed, the disk read
-// succeeds, so the last send appears twice.
+// servedFromMemory reports whether the last send, which begins at the offset from, is unsaved. It polls by timestamp,
+// starting in the previous send. The server reads that range from disk, and appends the messages of a failed send
+// from memory. If the segment write failed, the disk read returns nothing, so the previous send is missing. If the
+// index write failed, the disk read succeeds, so the last send appears twice.
 func (t Tail) servedFromMemory(from uint64, last *iggcon.MessageHeader) (bool, error) {
 	var previous *iggcon.MessageHeader
 	if from > 0 {

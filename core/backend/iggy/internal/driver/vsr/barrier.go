@@ -35,7 +35,8 @@ var (
 	errNoCommitter = errors.New("no node of the Iggy cluster commits writes to the partition")
 )
 
-// pollReplicated is Poll for a cluster.
+// pollReplicated is Poll for a cluster. If the response shows less than the log's known end, the node is stale.
+// pollReplicated then sends a barrier, and polls once more.
 func (d *Driver) pollReplicated(ctx context.Context, p partition, from iggcon.PollingStrategy, count uint32) (driver.Polled, error) {
 	log := d.logs.get(p)
 	for synced := false; ; synced = true {
@@ -57,8 +58,10 @@ func (d *Driver) pollReplicated(ctx context.Context, p partition, from iggcon.Po
 				return polled, nil
 			}
 			polled.Release()
+		// Current is 0 both for an empty log and for a log of one message. So the response is plausible if no message
+		// is known, or if the poll did not ask for the only known message.
 		case known == 0, known == 1 && (count == 0 || !covers(from, 0)):
-			return polled, nil // a current offset of 0 means no message or one
+			return polled, nil
 		}
 		if synced {
 			return driver.Polled{}, driver.Unavailable(errStale)
@@ -82,8 +85,8 @@ func (d *Driver) Sync(ctx context.Context, t driver.Topic, id uint32) error {
 	return d.sync(ctx, partition{t, id})
 }
 
-// sync sets a log's known end to the true one. It waits for an election for up to the
-// request timeout.
+// sync sends a barrier, and sets the log's known end to the committed end. If no node commits the barrier, as during
+// an election, it retries for up to the request timeout.
 func (d *Driver) sync(ctx context.Context, p partition) error {
 	log := d.logs.get(p)
 	select {
@@ -104,7 +107,7 @@ func (d *Driver) sync(ctx context.Context, p partition) error {
 			return nil
 		}
 		if errors.As(err, new(*driver.Recreated)) {
-			return nil // no poll succeeds until the caller has dealt with that
+			return nil // the partition's polls fail anyway, until the caller accepts the new incarnation
 		}
 		if !errors.Is(err, errNoCommitter) {
 			return err
@@ -127,7 +130,7 @@ func (d server09) committedEnd(ctx context.Context, p partition, log *replicated
 				return 0, err
 			}
 			end, err := d.endAt(ctx, n, p)
-			if isMissingPartition(err) { // the next attempt confirms that
+			if isMissingPartition(err) { // the caller's next attempt checks whether it is really missing
 				err = driver.Unavailable(errNoCommitter)
 			}
 			return end, err
@@ -153,10 +156,11 @@ func (d *Driver) barrierRequest(p partition, r codec.Request) node.Request {
 	return node.Request{Request: r, Lane: d.lane(p.topic, pool.Send), Name: node.NameBarrier}
 }
 
-// removeBarrier deletes the barrier's offset, which would hold back retention. After a
-// failure the whole barrier is repeated, because the server panics if it commits two
-// deletions of one offset in a row. For that reason the offset also stays in the priority
-// stream, which several gateways read and which has no retention.
+// removeBarrier deletes the consumer offset that the barrier has stored, because it would hold back retention.
+//
+// The server panics if it commits two deletions of the same offset in a row. So if the deletion gets no result, the
+// whole barrier is repeated, which stores the offset again. In the priority stream, the offset is never deleted,
+// because several gateways send barriers there. That stream has no retention.
 func (d server09) removeBarrier(ctx context.Context, n *cluster.Node, p partition) error {
 	if p.topic.Stream == d.priorityStream {
 		return nil
@@ -168,7 +172,7 @@ func (d server09) removeBarrier(ctx context.Context, n *cluster.Node, p partitio
 	return nil
 }
 
-// endAt returns the end of a log that is not empty at a node.
+// endAt returns the log end offset that a node shows. The log must be known not to be empty.
 func (d server09) endAt(ctx context.Context, n *cluster.Node, p partition) (uint64, error) {
 	if end, err := d.polledEnd(ctx, n, p, frame.Context{}, math.MaxUint64); err != nil || end > 0 {
 		return end, err
@@ -201,10 +205,12 @@ func (d *Driver) sizeAt(ctx context.Context, n *cluster.Node, p partition) (logS
 	return logSize{stats.CurrentOffset, stats.MessagesCount}, err
 }
 
-// confirmNoMessages replaces the barrier for an empty log, in which no offset can be stored.
-// A node shows every send that it has acknowledged, so the log is empty if all nodes say so.
-// An unreachable node does not count once the others have had the time to replace it and
-// to apply its sends, or if it has been gone since before the topic was created.
+// confirmNoMessages returns nil if a log is certainly empty. It replaces the barrier, because no offset can be stored
+// in an empty log.
+//
+// A node shows every send that it has acknowledged, so the log is empty if all nodes say so. An unreachable node is
+// ignored in two cases: if it has been gone since before the topic was created, or if the other nodes have had the
+// time to replace it and to apply its sends.
 func (d server09) confirmNoMessages(ctx context.Context, p partition, log *replicatedLog) error {
 	began := time.Now()
 	var absent []*cluster.Node
@@ -218,6 +224,7 @@ func (d server09) confirmNoMessages(ctx context.Context, p partition, log *repli
 			return driver.Unavailable(errNoCommitter)
 		}
 	}
+	// The witnesses are the unreachable nodes that may have acknowledged a send.
 	witnesses := slices.DeleteFunc(slices.Clone(absent), func(n *cluster.Node) bool { return n.LastSeen().Before(log.created) && log.knownEnd() == 0 })
 	recent := slices.ContainsFunc(witnesses, func(n *cluster.Node) bool { return began.Sub(n.LastSeen()) < electionTimeouts*d.cfg.RequestTimeout })
 	// If enough nodes are absent to commit a send, too few are left to elect a primary.

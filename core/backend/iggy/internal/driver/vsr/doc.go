@@ -11,6 +11,14 @@
 //     barrier.go and leader.go guard against the stale reads of a cluster, and revoke.go against late
 //     writes. version.go has what the two servers do differently.
 //
+// # Terms
+//
+// The metadata (streams, topics, users and sessions) and each partition are replicated separately. Each has one node
+// that accepts its writes: the "leader" for the metadata, and the "primary" for a partition. A "change" is a write to
+// the metadata. A "barrier" is a write that the driver sends only for its order: once a node has responded to it,
+// that node has applied all earlier writes. A "shard" is a thread of a server, with its own connections and
+// partitions. Package driver defines "unanswered", "settle" and "generation".
+//
 // # Server versions
 //
 // Requests to 0.9 (protocol 0.11) are compared byte for byte with those of the Python client apache-iggy 0.9.0,
@@ -62,9 +70,11 @@
 // each topic. That also works in an empty partition, and does not hold back retention. The metadata write
 // deletes a personal access token of that name, which must not exist.
 //
-// If the gateway is killed during a barrier on 0.9, that consumer offset holds back the partition's retention
-// until the next start. A log that is still too short after a barrier has lost records. A response that repeats
-// an offset is rejected.
+// If the gateway is killed during a barrier on 0.9, that consumer offset holds back the partition's retention until
+// the next start. A log that is still too short after a barrier has lost records. A response that repeats an offset
+// is rejected.
+//
+// The number of nodes that must be reachable depends on the size of the cluster:
 //
 //	Nodes              2  3  4  5  6  n above 6
 //	A write needs      2  2  2  3  3  3

@@ -19,7 +19,7 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/vsr/node"
 )
 
-// Driver is a driver.Driver for a single server or a cluster.
+// Driver is a driver.Driver for Iggy 0.9 or 0.10, as a single server or a cluster.
 type Driver struct {
 	cfg            client.Config
 	dialect        codec.Dialect
@@ -38,7 +38,7 @@ type Driver struct {
 	prober     prober
 	generation atomic.Uint64
 	emptyLogs  emptyLogs
-	checks     sessionBudget // of passwords
+	checks     sessionBudget // limits password checks
 	settler    pool.Settler
 	revoker    *revoker // idle with server 0.10
 	stalls     *stallReporter

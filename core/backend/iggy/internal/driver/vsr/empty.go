@@ -28,8 +28,8 @@ func covers(from iggcon.PollingStrategy, current uint64) bool {
 // logSize is what a partition's statistics say about its log.
 type logSize struct{ current, messages uint64 }
 
-// explains reports whether a log of this size can give an empty response. Statistics that lag
-// behind the response, as those of another node can, do not show that the log is empty.
+// explains reports whether an empty response with the given current offset is correct for a log of this size. If the
+// statistics are behind the response, as those of another node can be, they do not prove that the log is empty.
 func (s logSize) explains(from iggcon.PollingStrategy, count uint32, current uint64) bool {
 	if current < s.current {
 		return false
@@ -37,7 +37,8 @@ func (s logSize) explains(from iggcon.PollingStrategy, count uint32, current uin
 	return count == 0 || !covers(from, current) || s.messages == 0 && s.current == current
 }
 
-// confirmEmpty checks an empty response that may hide a failed read.
+// confirmEmpty checks an empty response against the partition's statistics. If they do not explain it, confirmEmpty
+// polls again, and returns driver.ErrFailedRead if the messages are still missing.
 func (d *Driver) confirmEmpty(ctx context.Context, p partition, from iggcon.PollingStrategy, count uint32, polled driver.Polled) (driver.Polled, error) {
 	generation := d.Generation()
 	size, ok, clock := d.emptyLogs.get(p, generation)
@@ -82,12 +83,15 @@ func (d *Driver) describePartition(ctx context.Context, p partition) (codec.Topi
 // Invalidate implements driver.Cache.
 func (d *Driver) Invalidate(t driver.Topic, id uint32) { d.emptyLogs.written(partition{t, id}) }
 
-// emptyLogs caches the statistics of the logs whose polls are often empty, so that an
-// idle partition costs no extra requests. If a native client has written since, a failed
-// read passes for a poll that came just before that write, which is harmless.
+// emptyLogs caches the statistics of the logs that have no message, or only one at offset 0. Their empty responses
+// all need confirmEmpty, so without the cache an idle partition would cost extra requests.
+//
+// A native client's write makes an entry stale. A failed read then looks like a poll that came just before that
+// write, which is harmless.
 type emptyLogs struct {
 	mu sync.Mutex
-	// clock orders writes and requests for statistics.
+	// clock counts invalidations. It lets set detect that a partition was written while its statistics were being
+	// requested.
 	clock  uint64
 	topics map[driver.Topic]map[uint32]emptyLog
 }
@@ -95,7 +99,7 @@ type emptyLogs struct {
 type emptyLog struct {
 	size       logSize
 	generation uint64 // of the driver when size was read; 0 if size is unknown
-	writtenAt  uint64
+	writtenAt  uint64 // the clock at the last invalidation
 }
 
 // get returns a log's cached size. The clock is for a call of set after a miss.

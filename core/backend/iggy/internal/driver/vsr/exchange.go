@@ -34,14 +34,14 @@ var (
 	errNoQuorum    = errors.New("no connection to a quorum of the Iggy cluster")
 )
 
-// refusedError means that a node did not accept a request, which another node or a later
-// attempt may. It hides the code: to callers, a code means a permanent rejection.
+// refusedError means that a node did not accept a request, although another node or a later attempt may accept it. It
+// does not wrap the server's code, because callers take any code for a permanent rejection.
 type refusedError struct{}
 
 func (refusedError) Error() string { return errNotAccepted.Error() }
 
-// exchange sends a request that concerns a target, and returns the response's payload.
-// Errors are as package driver describes them.
+// exchange sends a request to a suitable node, and returns the response's payload. target is the partition that the
+// request is about, or metadata. Errors are as package driver describes them.
 func (d *Driver) exchange(ctx context.Context, target partition, r node.Request) ([]byte, error) {
 	if target != metadata {
 		return d.version.exchangeWith(ctx, target, r)
@@ -67,7 +67,7 @@ func (d *Driver) route(ctx context.Context, target partition, r node.Request) ([
 		for n := range d.nodes.Candidates(route) {
 			payload, err := d.attempt(ctx, n, target, r)
 			switch {
-			case err == nil, target == metadata && driver.Code(err) != 0:
+			case err == nil, target == metadata && driver.Code(err) != 0: // this node has a result
 				if writes {
 					d.nodes.Prefer(route, n)
 				}
@@ -134,20 +134,22 @@ func (d *Driver) interpret(target partition, r node.Request, response node.Respo
 	case code == codec.NotCommitted, !reads && (code == codec.AlreadyApplied || code == codec.TooOld):
 		return nil, d.unanswered(target, err)
 	case r.Name == pool.NameSend && !rejectsSend(code):
-		// Callers send again without logging the error.
+		// Callers repeat the send without logging the error, so it is logged here.
 		d.storeFailures.Do(func() { d.log.Error("the Iggy server fails to store messages; its own log says why", zap.Error(err)) })
 		return nil, d.unanswered(target, err)
 	}
 	return nil, err
 }
 
-// doubtOf returns why a response of server 0.10 does not prove what it says, or "". result is
-// the error that it states.
+// doubtOf checks a response of server 0.10, and returns why the driver cannot trust it, or "". A successful write
+// needs the proof of its commit, and a partition's response must come from the requested incarnation. result is the
+// error in the response.
 func doubtOf(r node.Request, response node.Response, result error) string {
 	proven, incarnation := response.Commit()
 	switch {
 	case r.Command.Operation != frame.Read:
-		// The rejection of the metadata barrier is its purpose.
+		// The driver relies on a success, and also on "not found" for the metadata barrier, which is meant to fail
+		// so.
 		relied := result == nil || r.Name == node.NameBarrier && r.ChangesMetadata() && driver.Code(result) == ierror.ResourceNotFoundCode
 		if relied && !proven {
 			return "a write lacks the proof of its commit"
@@ -204,6 +206,7 @@ func (r *retries) wait(ctx context.Context, cause error) error {
 	return backoff.Sleep(ctx, pool.Pacing.Delay(r.failures))
 }
 
+// unwrap returns the payload of a response, and the error that it states.
 func unwrap(r node.Request, response node.Response) ([]byte, error) {
 	if r.Command.Operation == frame.Read || r.Name == pool.NameSend {
 		return response.Body, codec.StatusError(response.Status)

@@ -32,14 +32,13 @@ func (d server010) Groups(ctx context.Context, t driver.Topic) ([]string, error)
 	return decoded(d.Driver, body, err, codec.DecodeGroupNames, nil)
 }
 
-// Offset implements driver.ExternalGroups. A primary that has not applied the creation of the
-// group responds as if there were no offset. So that response counts only from a node that listed
-// the group beforehand.
+// Offset implements driver.ExternalGroups. A primary that has not yet applied the creation of the group responds as
+// if there were no offset. So Offset believes "no offset" only from a node that has listed the group beforehand.
 func (d server010) Offset(ctx context.Context, t driver.Topic, id uint32, group string) (uint64, bool, error) {
 	if err := checkNames(t.Stream, t.Name, group); err != nil {
 		return 0, false, err
 	}
-	var informed *cluster.Node
+	var informed *cluster.Node // the node that has listed the group
 	for retries := d.newRetries(); ; {
 		request := node.Request{Request: codec.GetExternalOffset(group, t.Stream, t.Name, id), Lane: pool.Admin, Name: pool.NameGetOffset}
 		body, r, err := d.atPrimary(ctx, partition{t, id}, request)

@@ -16,15 +16,15 @@ import (
 	"github.com/iggykafka/gateway/internal/util/lists"
 )
 
-// Metadata reads can be stale too. The gateway deletes the committed offsets of a topic that
-// is gone, so a missing object or a changed list of topics counts only if it comes from a
-// node that has just committed a write. Other reads do not pay for that write.
+// On a cluster, a node can answer a metadata read from an old state. That is dangerous if a topic seems to be
+// missing, because the gateway then deletes its committed offsets. So the driver believes a missing object or a
+// changed list of topics only from a node that has just committed a write. All other reads do without that write.
 
 // barrierToken names a personal access token that does not exist.
 const barrierToken = "kafka-gateway-barrier" // #nosec G101 -- a name, not a secret
 
-// confirmLeader returns a node that has applied all metadata changes from before the call.
-// Only the leader accepts the deletion of a token, and it rejects it after the commit.
+// confirmLeader returns a node that has applied all metadata changes from before the call. It asks to delete a token
+// that does not exist. Only the leader accepts that request, and it reports "not found" only after committing it.
 func (d *Driver) confirmLeader(ctx context.Context) (*cluster.Node, error) {
 	_, leader, err := d.route(ctx, metadata, node.Request{Request: codec.DeleteToken(barrierToken), Lane: pool.Admin, Name: node.NameBarrier})
 	if u := driver.AsUnanswered(err); u != nil {
@@ -66,7 +66,8 @@ func (d *Driver) listTopics(ctx context.Context, stream string) ([]codec.Topic, 
 	return topics, err
 }
 
-// topicLists holds each stream's last confirmed list of topics.
+// topicLists holds each stream's last list of topics that the leader has confirmed. An equal list from any node needs
+// no new confirmation.
 type topicLists struct {
 	mu      sync.Mutex
 	version uint64 // counts invalidations
@@ -89,6 +90,7 @@ func (l *topicLists) matches(stream string, topics []codec.Topic) (ok bool, vers
 	return ok && slices.Equal(confirmed, withoutStatistics(topics)), l.version
 }
 
+// set stores a confirmed list, unless invalidate was called since matches returned the version.
 func (l *topicLists) set(stream string, topics []codec.Topic, version uint64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -21,31 +21,37 @@ import (
 	"github.com/iggykafka/gateway/internal/util/backoff"
 )
 
-// Server 0.9 confirms a deletion before it removes the files, and does not finish that after a
-// restart. The next topic gets the same id, and so the same directories. It works until the server
-// restarts again, takes the leftover segments for the topic's own, and discards the whole log.
+// This file protects a new topic against the files of a deleted one.
 //
-// No request shows such files. But a running server builds a partition only after it has removed the
-// whole directory of the one that it replaces. So a topic is created under a temporary name, and gets
-// its partitions twice from the same server process. Only then is it renamed. Whenever the server or
-// the gateway stops, a topic that has its name has clean directories.
+// Server 0.9 confirms a deletion before it removes the files. If it stops in between, the files stay. The next topic
+// gets the same ID, and so the same directories. That topic works until the server restarts again. The server then
+// mistakes the leftover segments for the topic's own, and discards the whole log.
 //
-// The second set of partitions is needless on a server that the driver has known since it was new, and that has not
-// restarted. Otherwise nothing tells which ids were in use before, because native clients delete topics too.
+// No request shows such files. But when a running server replaces a partition, it removes the whole directory before
+// it builds the new partition. So the driver creates the topic under a temporary name ("staged"), deletes its
+// partitions and adds them again ("renews" them), all with the same server process. Only then does it rename the
+// topic. Whenever the server or the gateway stops, a topic with its final name thus has clean directories. Staged
+// topics that a failure has left are deleted by the next creation in their stream (a "sweep").
 //
-// All this relies on the behavior of a prerelease. If a server responds differently, it gets a plain creation.
+// The renewal is skipped if the driver has known the server since it was new, and the server has not restarted. On
+// any other server, the driver cannot know which IDs were in use before, because native clients delete topics too.
+//
+// All this relies on the behavior of a prerelease. If a server responds differently, the driver creates the topic
+// without the protection.
 //
 // Partitions that are added later cannot be renewed like that: a native client may write to them at
 // once, and a late deletion would take their records.
 
 const (
-	// maxRenewals limits how often a new topic's partitions are replaced because of new connections.
+	// maxRenewals limits how often the renewal is repeated because the server may have restarted during it.
 	maxRenewals = 5
 	// maxStagings limits how often a creation starts over because of other gateways' sweeps.
 	maxStagings = 10
-	// stallTimeout is how long a server that responds may take for the next probe, beyond the work for all of them.
+	// stallTimeout is how long awaitBuilt waits for one partition on a responding server, in addition to the expected
+	// work for all partitions.
 	stallTimeout = time.Minute
-	// headStart is enough for the server to build a partition. A write that arrives before then makes it sleep for 50 ms.
+	// headStart is the pause before the first probe, which is enough for the server to build a partition. If a write
+	// arrives earlier, the server waits 50 ms before it tries that write again.
 	headStart = 10 * time.Millisecond
 )
 
@@ -57,17 +63,17 @@ var (
 	errNotErased    = errors.New("the Iggy server has not yet removed the files of a topic")
 )
 
-// leavesFiles reports whether all that is needed. Server 0.10 knows which life of a partition a
-// directory belongs to. A node of a cluster gets a discarded log back from the others, and may skip
-// steps that follow each other quickly.
+// leavesFiles reports whether the server needs the protection, which only a single server 0.9 does. Server 0.10 knows
+// which incarnation of a partition a directory belongs to. A node of a cluster gets a discarded log back from the
+// others, and may skip steps that follow each other quickly.
 func (d *Driver) leavesFiles() bool { return d.dialect == codec.V09 && !d.nodes.Replicated() }
 
-// staging knows which topics with temporary names are in use.
+// staging is the driver's state for staged creations.
 type staging struct {
-	active sync.Map // of driver.Topic
+	active sync.Map // has the driver.Topic of each creation in progress, which a sweep must spare
 	// swept has the streams in which no failed creation has left a topic, as far as the driver knows.
 	swept sync.Map
-	// renames says that the server was seen to rename a topic.
+	// renames is true once the driver has seen that this server really renames topics.
 	renames atomic.Bool
 	// failures limits the log lines about topics without the protection.
 	failures rate.Sometimes
@@ -82,7 +88,8 @@ type creation struct {
 	rehearsal bool
 }
 
-// unsupportedError is a response that the protection does not expect. It hides the code, which says nothing of the topic.
+// unsupportedError means that the server has responded unexpectedly to a step of the protection. It does not wrap the
+// server's code, which callers would take for a rejection of the topic itself.
 type unsupportedError struct {
 	step  string
 	cause error
@@ -92,8 +99,9 @@ func (e unsupportedError) Error() string {
 	return fmt.Sprintf("%s: %v; new topics are not protected against the files of deleted ones, so do not stop Iggy just after a deletion", e.step, e.cause)
 }
 
-// stepError returns the error of a step that a plain creation does not have. No caller has to settle
-// its request, because that names a staged topic.
+// stepError converts the error of a step that only a staged creation has. An unexpected response becomes an
+// unsupportedError. An unanswered request becomes backend.ErrUnavailable: it can affect only the staged topic, so the
+// caller need not settle it.
 func stepError(step string, err error) error {
 	switch u := driver.AsUnanswered(err); {
 	case errors.Is(err, errUnexpected), u == nil && driver.Code(err) != 0 && !isMissingPartition(err):
@@ -104,14 +112,14 @@ func stepError(step string, err error) error {
 	return err
 }
 
-// createProtected is createStaged, or else createPlain.
+// createProtected creates a topic with the protection, or without it if the server does not support a step.
 func (d *Driver) createProtected(ctx context.Context, c creation) error {
 	staged := d.createStaged(ctx, c)
 	if !errors.As(staged, new(unsupportedError)) {
 		return staged
 	}
 	err := d.createPlain(ctx, c.topic, c.partitions, c.options)
-	if err == nil { // or else the protection was not the cause
+	if err == nil { // if this fails too, the protection was not the cause
 		d.staging.failures.Do(func() {
 			d.log.Warn("a topic was created in the plain way after an unexpected response of the Iggy server; run doctor --self-test",
 				zap.String("stream", c.topic.Stream), zap.String("topic", c.topic.Name), zap.Error(staged))
@@ -129,8 +137,9 @@ func (d server09) RehearseCreation(ctx context.Context, t driver.Topic, s driver
 	return d.createStaged(ctx, creation{topic: t, partitions: s.Partitions, options: options, rehearsal: true})
 }
 
-// createStaged creates a topic whose directories hold nothing of an earlier one. A sweep cannot tell a
-// leftover from another gateway's work, so that gateway starts over. It does so without a sweep of its own.
+// createStaged creates a topic whose directories hold nothing of an earlier one. Another gateway's sweep may delete
+// the staged topic, which it cannot tell from a leftover. createStaged then starts over. It does not sweep again,
+// which could in turn delete the other gateway's staged topic.
 func (d *Driver) createStaged(ctx context.Context, c creation) error {
 	for range maxStagings {
 		if err := d.stage(ctx, c); !errors.Is(err, errSwept) {
@@ -179,17 +188,21 @@ func (d *Driver) stage(ctx context.Context, c creation) (err error) {
 			return stepError("delete an unfinished topic", err)
 		}
 		return errSwept
-	case driver.Code(err) != 0, ctx.Err() != nil, errors.As(err, new(unsupportedError)): // otherwise the server is in trouble, and the next sweep deletes it
+	// In these cases the staged topic is deleted at once. After any other error the server is in trouble, and the
+	// topic is left to the next sweep.
+	case driver.Code(err) != 0, ctx.Err() != nil, errors.As(err, new(unsupportedError)):
 		_ = d.DeleteTopic(context.WithoutCancel(ctx), staged)
 	}
 	return err
 }
 
+// mayRejectName reports whether a code may be a rejection of the temporary name, and not of the topic's settings.
 func mayRejectName(code ierror.Code) bool {
 	return code == ierror.InvalidTopicNameCode || code == ierror.InvalidIdentifierCode || code == ierror.InvalidCommandCode || code == ierror.InvalidFormatCode
 }
 
-// rename gives a staged topic its name. It checks the effect until it has seen one.
+// rename gives a staged topic its final name. A server might confirm the request without renaming. So until one
+// rename is known to have worked, rename checks that the temporary name is gone.
 func (d *Driver) rename(ctx context.Context, staged, t driver.Topic) error {
 	const step = "rename a new topic"
 	err := d.change(ctx, pool.NameUpdateTopic, codec.RenameTopic(t.Stream, staged.Name, t.Name), 0)
@@ -223,8 +236,9 @@ func (d *Driver) sweep(ctx context.Context, stream string) error {
 	return err
 }
 
-// renewPartitions replaces all partitions of a staged topic, if they may have leftover files. It returns a
-// generation of the server process that has built them.
+// renewPartitions deletes all partitions of a staged topic and adds them again, unless no leftover files are
+// possible. If the server may have restarted meanwhile, it starts over. It returns a Driver.Generation that belongs
+// to the server process which has built the partitions.
 func (d *Driver) renewPartitions(ctx context.Context, t driver.Topic, c creation) (generation uint64, err error) {
 	count, server := c.partitions, d.nodes.Nodes()[0]
 	for range maxRenewals {
@@ -284,8 +298,9 @@ func (d *Driver) responds(ctx context.Context) bool {
 	return true
 }
 
-// awaitWritable waits until the latest partition of a name is in place. Until then, the server holds
-// writes back or refuses them. A write that it rejects as invalid therefore shows that.
+// awaitWritable waits until the server has built a partition. Until then, the server holds writes back or refuses
+// them. So awaitWritable tries to store an invalid consumer offset, and takes the rejection of that offset as proof.
+// It returns errOffsetStored if the server accepts the offset.
 func (d *Driver) awaitWritable(ctx context.Context, p partition, work time.Duration) error {
 	invalid := codec.StoreConsumerOffset(barrierConsumer, p.topic.Stream, p.topic.Name, p.id, 1<<64-1)
 	switch _, err := d.exchange(ctx, p, node.Request{Request: invalid, Lane: d.prober.lane, Name: node.NameBarrier, Work: work}); {

@@ -21,7 +21,8 @@ func (d *Driver) lane(t driver.Topic, usual pool.Lane) pool.Lane {
 	return usual
 }
 
-// pollLane keeps polls for the last message off the priority lane. The journal never waits for one.
+// pollLane returns the lane for a poll. The journal never waits for a poll for the last message, so such a poll does
+// not use the priority lane.
 func (d *Driver) pollLane(t driver.Topic, from iggcon.PollingStrategy) pool.Lane {
 	if from.Kind == iggcon.POLLING_LAST {
 		return pool.Poll
@@ -59,7 +60,7 @@ func (d *Driver) Send(ctx context.Context, t driver.Topic, id uint32, runs ...*d
 		return driver.Receipt{}, d.unanswered(p, driver.BadReply(err))
 	}
 	if log != nil {
-		if !ok { // the driver could not keep later polls from missing these messages
+		if !ok { // without the new end, the driver could not detect stale polls
 			return driver.Receipt{}, d.unanswered(p, errors.New("the Iggy cluster confirmed a send without an offset"))
 		}
 		log.confirm(before, base+uint64(driver.Count(runs)))
@@ -72,8 +73,8 @@ func (d *Driver) Send(ctx context.Context, t driver.Topic, id uint32, runs ...*d
 	return driver.Receipt{BaseOffset: base, HasOffset: ok}, nil
 }
 
-// explainMissing replaces the one code that a send gets for a missing stream, topic or
-// partition.
+// explainMissing finds out what a send has missed. The server has one code for a missing stream, topic or partition,
+// but callers need to tell them apart.
 func (d *Driver) explainMissing(ctx context.Context, p partition, err error) error {
 	if driver.Code(err) != ierror.ResourceNotFoundCode {
 		return err
@@ -95,11 +96,11 @@ func (d *Driver) Poll(ctx context.Context, t driver.Topic, id uint32, from iggco
 	return d.pollChecked(ctx, partition{t, id}, from, count)
 }
 
-// pollChecked is a poll that does not take a failed read for an empty log.
+// pollChecked polls, and returns driver.ErrFailedRead if the response hides a failed read (see empty.go).
 func (d *Driver) pollChecked(ctx context.Context, p partition, from iggcon.PollingStrategy, count uint32) (driver.Polled, error) {
 	polled, err := d.poll(ctx, p, from, count)
 	switch {
-	case isUnreadable(err): // readers would skip it, but this server has no torn writes
+	case isUnreadable(err): // readers would skip the message as a torn write, which this server does not have
 		return driver.Polled{}, driver.FailedRead(p.topic, p.id)
 	case err != nil:
 		return driver.Polled{}, err

@@ -23,14 +23,15 @@ const (
 // server deletes only whole segments.
 const segmentsPerLimit = 4
 
-// needsPersisted reports whether the server recovers only the sends to persisted topics after a
-// crash, whatever it has written to its segments. Server 0.10 does so even without a cluster.
-// release is false for the prereleases of 0.9.0, which lack that option.
+// needsPersisted reports whether a topic needs durability=persisted for its messages to survive a crash. Without that
+// option, such a server does not recover even the messages that it has written to its segments. This holds for server
+// 0.10, and for a cluster of the 0.9.0 release. release is false for the prereleases of 0.9.0, which lack the option.
 func (d *Driver) needsPersisted(release bool) bool {
 	return d.dialect == codec.V010 || release && d.nodes.Replicated()
 }
 
-// createOptions returns a new topic's options, with keys from those that the server supports.
+// createOptions returns a new topic's options. supported lists the option keys that the server accepts, which differ
+// between the 0.9.0 release and its prereleases.
 func createOptions(s driver.TopicSettings, supported []string, needsPersisted bool) (codec.Options, error) {
 	limit := cmp.Or(s.MaxSize, driver.Unlimited)
 	chosen := min(limit/uint64(max(s.Partitions, 1))/segmentsPerLimit, cmp.Or(s.MaxSegmentSize, maxSegmentSize))
@@ -48,6 +49,7 @@ func createOptions(s driver.TopicSettings, supported []string, needsPersisted bo
 	if canSave {
 		options = options.Uint32(codec.OptionSaveAfter, 1)
 	}
+	// With canSave, the server now writes each message at once. Syncing it needs one of two further options.
 	switch {
 	case canSave && s.Durability != driver.DurabilitySynced && !needsPersisted:
 		return options, nil
@@ -77,6 +79,7 @@ func (d *Driver) topicInfo(t codec.Topic) driver.TopicInfo {
 	}
 }
 
+// durability returns the guarantee that a topic's options give.
 func durability(s codec.Storage, needsPersisted bool) driver.Durability {
 	switch {
 	case needsPersisted && !s.Persisted:

@@ -46,7 +46,8 @@ func decodePin(d *Driver, id uint32, body []byte, err error) (uint64, bool, erro
 	return offset, err == nil, err
 }
 
-// Pins implements driver.Segments. Each node of server 0.9 answers from the offsets that limit its own deletions.
+// Pins implements driver.Segments for server 0.9. It asks every node, because each has its own copy of the pin, which
+// limits its own deletions.
 func (d *Driver) Pins(ctx context.Context, t driver.Topic, id uint32, _ uint64) (replicas []logstart.Replica, _ error) {
 	if err := checkNames(t.Stream, t.Name); err != nil || !d.nodes.Replicated() {
 		return nil, err
@@ -64,9 +65,9 @@ func (d *Driver) Pins(ctx context.Context, t driver.Topic, id uint32, _ uint64) 
 	return replicas, ctx.Err()
 }
 
-// Pins implements driver.Segments. Only the primary of server 0.10 shows consumer offsets. Another node counts
-// as having the same pin once it has all the messages that precede the pin in the partition's log. That finds a
-// node that is down or behind, but not one that was cut off after the last of those messages.
+// Pins implements driver.Segments for server 0.10, where only the primary shows consumer offsets. Another node is
+// assumed to have the same pin once it has all messages up to end, which were written before the pin. This detects a
+// node that is down or behind. It misses a node that was cut off between the last of those messages and the pin.
 func (d server010) Pins(ctx context.Context, t driver.Topic, id uint32, end uint64) (replicas []logstart.Replica, _ error) {
 	if !d.nodes.Replicated() {
 		return nil, nil

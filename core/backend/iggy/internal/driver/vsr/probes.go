@@ -16,9 +16,9 @@ const (
 	probesPerRound = 64
 )
 
-// prober runs the requests that show whether server 0.9 has built new partitions. The server holds such
-// a probe back until it has, so probes avoid the few admin connections, which lookups need. They use at
-// most three quarters of those for polls.
+// prober runs "probes": requests that show whether server 0.9 has built a new partition. The server holds a probe
+// back until the partition is built. Probes would therefore block the few admin connections, which lookups need. They
+// use the connections for polls instead, but at most three quarters of them.
 type prober struct {
 	lane    pool.Lane
 	limit   int
@@ -27,7 +27,7 @@ type prober struct {
 
 func newProber(pollConnections int) prober {
 	lane, limit := pool.Poll, pollConnections*3/4
-	if limit == 0 { // consumers need the only one
+	if limit == 0 { // there is only one connection for polls, and consumers need it
 		lane, limit = pool.Admin, 1
 	}
 	return prober{lane: lane, limit: limit, permits: semaphore.NewWeighted(int64(limit))}
@@ -35,8 +35,9 @@ func newProber(pollConnections int) prober {
 
 // each probes the partitions from first to end-1 concurrently, and returns the first error.
 //
-// Each of the server's shards builds its partitions in ascending order. So the last one of a round is
-// probed first and alone: one connection waits for the server's work, and the other probes rarely have to.
+// It works in rounds of probesPerRound partitions. Each of the server's shards builds its partitions in ascending
+// order, so the last partition of a round is probed first and alone. Only one connection then waits for the server's
+// work, and the other probes rarely have to.
 func (p prober) each(ctx context.Context, first, end uint32, probe func(ctx context.Context, id uint32) error) error {
 	limited := func(ctx context.Context, id uint32) error {
 		if err := p.permits.Acquire(ctx, 1); err != nil {

@@ -9,7 +9,8 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/vsr/cluster"
 )
 
-// replicatedLog is what the driver knows about a partition. All but readable serves barriers and clusters.
+// replicatedLog is what the driver knows about a partition. readable is for readBack. The other fields are for
+// barriers and clusters.
 type replicatedLog struct {
 	// readable is the generation in which a send was last read back, or the topic was created.
 	readable atomic.Uint64
@@ -38,9 +39,9 @@ func (l *replicatedLog) raise(end uint64) {
 	l.end = max(l.end, end)
 }
 
-// confirm records a log end offset that a quorum has confirmed. If it is below what was
-// known before the request, the log has lost messages or the topic was recreated. The
-// driver then follows the cluster, and leaves it to its caller to notice the loss.
+// confirm records a log end offset that a quorum has confirmed. before is the known end from before the request. If
+// end is below it, the log has lost messages or the topic was recreated. The driver then accepts the lower end, and
+// leaves it to its caller to notice the loss.
 func (l *replicatedLog) confirm(before, end uint64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -88,5 +89,5 @@ func (r *replicatedLogs) forget(t driver.Topic) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	delete(r.topics, t)
-	delete(r.topics, driver.Topic{Stream: t.Stream, Name: t.Name}) // as it was named at its creation
+	delete(r.topics, driver.Topic{Stream: t.Stream, Name: t.Name}) // created has stored the topic without Topic.Created
 }

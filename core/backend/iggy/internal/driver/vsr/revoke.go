@@ -17,9 +17,10 @@ import (
 
 // revoker makes server 0.9 refuse an unanswered write, however late it arrives.
 //
-// A proxy accepts a write, and cannot pass it on. The gateway times out, closes its connection, finds that the
-// write had no effect, and repeats it. Then the proxy delivers the first one, on a connection that the server
-// still takes for open. That stores a record twice, ends the next transaction, or deletes a recreated topic.
+// The danger is this sequence. A proxy accepts a write, but cannot pass it on yet. The gateway times out, closes its
+// connection, finds that the write had no effect, and repeats it. Then the proxy delivers the first request, on a
+// connection that the server still considers open. That stores a record twice, ends the next transaction, or deletes
+// a recreated topic.
 //
 // A login with the client ID of the old connection prevents that, in two ways:
 //
@@ -37,8 +38,9 @@ type revoker struct {
 	nodes   *cluster.Cluster
 	leader  *cluster.Route
 	settler *pool.Settler
-	// permit lets one revocation run at a time. Hashing a password blocks a shard, and two evictions
-	// that take turns could each keep missing their own shard.
+	// permit lets one revocation run at a time. Each is a login, which blocks a shard while it hashes the password.
+	// Also, the server gives new connections to its shards in turn, so two alternating calls of evict could each keep
+	// missing the shard that they need.
 	permit chan struct{}
 
 	mu      sync.Mutex
@@ -49,7 +51,7 @@ type revoker struct {
 type lostChange struct {
 	name pool.Name
 	lost *pool.LostError
-	// refusedSince is since when a responding server has refused the revocation, or zero. It needs the permit.
+	// refusedSince is when a responding server began to refuse the revocation, or zero. The permit guards it.
 	refusedSince time.Time
 }
 
@@ -68,8 +70,9 @@ func (r *revoker) acquire(ctx context.Context) error {
 
 func (r *revoker) release() { <-r.permit }
 
-// evict revokes the session of a lost write until list lacks its connection, a request fails, or ctx ends.
-// The server gives new connections to its shards in turn, so that can take a login for each shard.
+// evict makes the server log out the connection of a lost write. It logs in with that connection's client ID until
+// list no longer has the connection, a request fails, or ctx ends. A login has this effect only on the shard of the
+// old connection. The server gives new connections to its shards in turn, so evict can need one login for each shard.
 func (r *revoker) evict(ctx context.Context, lost *pool.LostError, list func(context.Context) ([]string, error)) {
 	nodes := r.nodes.Nodes()
 	i := slices.IndexFunc(nodes, func(n *cluster.Node) bool { return n.Carried(lost) && n.Reachable() })
@@ -133,7 +136,8 @@ func (r *revoker) revokeChanges(ctx context.Context) error {
 	return nil
 }
 
-// revokeChange makes one attempt. It also returns nil when it gives up.
+// revokeChange tries once, through each reachable node, to revoke the session of a lost change. If a responding
+// server has refused that for the settler's timeout, revokeChange logs a warning and returns nil.
 func (r *revoker) revokeChange(ctx context.Context, c *lostChange) error {
 	var refusal error
 	for n := range r.nodes.Candidates(r.leader) {

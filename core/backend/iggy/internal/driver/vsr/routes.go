@@ -18,9 +18,12 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/vsr/node"
 )
 
-// Server 0.10 serves a partition only at its primary, and only to requests that name its
-// incarnation. Any node tells both, as far as it knows them. The driver keeps a route until a
-// request fails on it.
+// Server 0.10 serves a partition only at its primary, and only to requests that name the partition's incarnation. A
+// "route" holds both. The driver can ask any node for a route, but the node's knowledge may be out of date. The
+// driver keeps a route until a request fails on it.
+//
+// The driver also remembers the incarnation that it expects for each partition. It never follows a route to another
+// incarnation, so that a request for a deleted partition cannot reach its successor.
 
 // route is an immutable answer to a request for a partition's primary.
 type route struct {
@@ -66,7 +69,7 @@ func (d server010) atPrimary(ctx context.Context, p partition, request node.Requ
 			if driver.Code(err) != 0 { // the next lookup tells what has become of the partition
 				err = driver.Unavailable(refusedError{})
 			}
-			if first {
+			if first { // the first retry needs no pause
 				continue
 			}
 		} else if !errors.Is(err, refusedError{}) {
@@ -107,12 +110,12 @@ func (d server010) routeOf(ctx context.Context, topic *topicRoutes, p partition)
 	return r, nil
 }
 
-// lookUpRoute asks the nodes in turn, until one knows a newer route than that which has failed.
-// Otherwise it returns the newest that any knows. A node that does not store the partition, or is
-// cut off, can name a former primary for a long time.
+// lookUpRoute asks the nodes in turn, until one knows a newer route than failed, which may be nil. If none does, it
+// returns the newest route that any node knows. Asking one node is not enough: a node that does not store the
+// partition, or is cut off, can name a former primary for a long time.
 func (d server010) lookUpRoute(ctx context.Context, p partition, failed *route) (best *route, err error) {
 	nodes := slices.Collect(d.nodes.Candidates(&d.leader))
-	if failed != nil { // it may be silent
+	if failed != nil { // ask its primary last, because that node may not respond
 		nodes = append(slices.DeleteFunc(nodes, func(n *cluster.Node) bool { return n == failed.primary }), failed.primary)
 	}
 	for _, n := range nodes {
@@ -149,8 +152,9 @@ func (d server010) routeAt(ctx context.Context, n *cluster.Node, p partition) (*
 	return &route{found, primary}, nil
 }
 
-// identify asks the metadata leader what has become of a partition. It returns nil if that is
-// still the incarnation that the driver keeps to. r is the route that raised the question, or nil.
+// identify asks the metadata leader for a partition's incarnation. It returns nil if that is the expected one, or if
+// none was expected yet. Otherwise the error says that the partition is missing or was recreated. r is the route
+// whose incarnation was unexpected, or nil.
 func (d server010) identify(ctx context.Context, topic *topicRoutes, p partition, r *route) error {
 	select {
 	case topic.identifying <- struct{}{}:
@@ -159,7 +163,7 @@ func (d server010) identify(ctx context.Context, topic *topicRoutes, p partition
 		return ctx.Err()
 	}
 	if r != nil && r.Incarnation == topic.get(p.id).incarnation {
-		return nil // the description for another partition has told
+		return nil // a concurrent call for another partition has confirmed this one too
 	}
 	described, err := d.describeAtLeader(ctx, p.topic)
 	if err != nil {
@@ -192,7 +196,7 @@ func (d server010) Incarnation(t driver.Topic, id uint32) uint64 {
 // SetIncarnation implements driver.Incarnations.
 func (d server010) SetIncarnation(t driver.Topic, id uint32, incarnation uint64) {
 	if d.routes.of(t).replace(id, incarnation) {
-		d.logs.get(partition{t, id}).confirm(^uint64(0), 0)
+		d.logs.get(partition{t, id}).confirm(^uint64(0), 0) // resets the known end to 0
 		d.emptyLogs.written(partition{t, id})
 	}
 }
@@ -203,6 +207,7 @@ type routes struct {
 	topics map[driver.Topic]*topicRoutes
 }
 
+// of returns the routes of a topic. At the topic's first use, it drops those of earlier topics with the same name.
 func (r *routes) of(t driver.Topic) *topicRoutes {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -223,7 +228,7 @@ func (r *routes) forget(t driver.Topic) {
 }
 
 type topicRoutes struct {
-	// identifying holds a token during server010.identify, so that one description serves all partitions.
+	// identifying holds a token during server010.identify, so that one request serves all partitions.
 	identifying chan struct{}
 
 	mu         sync.Mutex
@@ -231,10 +236,10 @@ type topicRoutes struct {
 }
 
 type partitionRoute struct {
-	// incarnation is the one that the driver keeps to. route is nil or has the same.
+	// incarnation is the one that the driver expects. route is nil, or leads to that incarnation.
 	incarnation uint64
 	route       *route
-	failed      bool
+	failed      bool // a request has failed on route, so it has to be looked up again
 }
 
 func (t *topicRoutes) get(id uint32) partitionRoute {

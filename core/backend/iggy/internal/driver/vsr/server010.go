@@ -25,7 +25,8 @@ func (d server010) capabilities(caps *driver.Capabilities) {
 	caps.ExternalGroups, caps.Sessions, caps.Encryption = d, d, d
 }
 
-// DeleteSegments implements driver.Segments. The request names no incarnation, so that is checked first.
+// DeleteSegments implements driver.Segments. Its request cannot name an incarnation, so it first checks that the
+// partition has not been recreated.
 func (d server010) DeleteSegments(ctx context.Context, t driver.Topic, id, count uint32) error {
 	if err := checkNames(t.Stream, t.Name); err != nil {
 		return err
@@ -55,11 +56,13 @@ func (d server010) committedEnd(ctx context.Context, p partition, _ *replicatedL
 	case err != nil:
 		return 0, err
 	}
+	// A poll past the end shows the current offset. But that is 0 for an empty log, for a log of one message, and
+	// after a failed read. A poll from offset 0 finds the one message, and the statistics reveal the failed read.
 	end, err := d.polledEnd(ctx, r.primary, p, r.Context, math.MaxUint64)
-	if err == nil && end == 0 { // a current offset of 0 means no message or one
+	if err == nil && end == 0 {
 		end, err = d.polledEnd(ctx, r.primary, p, r.Context, 0)
 	}
-	if err == nil && end == 0 { // or a failed read
+	if err == nil && end == 0 {
 		var size logSize
 		if size, err = d.sizeAt(ctx, r.primary, p); size != (logSize{}) {
 			end = size.current + 1
@@ -71,9 +74,10 @@ func (d server010) committedEnd(ctx context.Context, p partition, _ *replicatedL
 	return end, err
 }
 
-// sendBarrier stores an offset for an external group. Unlike a consumer's, that works in an empty
-// log, so the partition's own quorum answers, whichever nodes it consists of. The group has to
-// exist on the topic.
+// sendBarrier sends a barrier to a partition's primary, and returns the route that it used. On a cluster, it stores
+// an offset for an external group. Unlike a consumer's offset, that can be stored in an empty log. So the partition's
+// own quorum always commits the barrier, whichever nodes store the partition. If the topic lacks the group,
+// sendBarrier creates it, and the caller has to try again.
 //
 // A single server has no stale reads. Any write that follows its queued sends will do, even a
 // rejected one.
@@ -112,7 +116,8 @@ func (d server010) recoverChange(ctx context.Context, r node.Request, lost *pool
 	if !errors.Is(err, node.ErrPending) && !errors.Is(lost, node.ErrPending) {
 		return unanswered
 	}
-	// A deletion that the server has accepted outlasts its session and any barrier.
+	// The server has accepted the change, as it does a deletion. It can complete that after the session has
+	// ended, and after any barrier. So Settle first has to get the final result.
 	return &driver.Unanswered{Cause: lost, Settle: func(ctx context.Context) error {
 		if _, err := d.repeat(ctx, r, lost); err != nil && !errors.Is(err, node.ErrSessionEnded) {
 			return driver.Unavailable(err)
@@ -121,8 +126,8 @@ func (d server010) recoverChange(ctx context.Context, r node.Request, lost *pool
 	}}
 }
 
-// repeat offers a lost write to each node until one has its final result, for up to the request
-// timeout. The error is node.ErrPending if any node has said so.
+// repeat offers a lost write to each node until one has its final result, for up to the request timeout. After that,
+// the error is node.ErrPending if any node has reported the write as pending.
 func (d server010) repeat(ctx context.Context, r node.Request, lost *pool.LostError) (node.Response, error) {
 	var failure error
 	for retries := d.newRetries(); ; {
@@ -169,9 +174,9 @@ func (d server010) RehearseRecovery(ctx context.Context, t driver.Topic) error {
 	return binding
 }
 
-// settle ends the write's session, after which the server admits none of its requests, and then
-// sends a barrier behind whatever it has admitted. For sends that is only a courtesy: writer
-// epochs hide one that commits later all the same (see driver.Capabilities.LateWrites).
+// settle implements driver.Unanswered.Settle. It ends the write's session, after which the server admits no more of
+// that session's requests. A barrier then waits for those that it has admitted. For a send, the logout is tried only
+// once, because writer epochs hide a send that commits later (see driver.Capabilities.LateWrites).
 func (d server010) settle(ctx context.Context, target partition, lost *pool.LostError) error {
 	barrier := func(ctx context.Context) error { return d.barrier(ctx, target) }
 	if err := untilReachable(ctx, barrier); err != nil || lost == nil {

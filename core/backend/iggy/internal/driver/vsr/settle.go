@@ -34,11 +34,11 @@ func (d *Driver) unanswered(target partition, cause error) error {
 	return &driver.Unanswered{Cause: cause, Settle: func(ctx context.Context) error { return d.version.settle(ctx, target, lost) }}
 }
 
-// settle waits until a write has been executed or never will be. The server drops the
-// unread requests of a connection that it no longer lists. It may have queued the write
-// before, so settle then sends a barrier through the same queue.
+// settle waits until an unanswered write has been executed, or never will be. It first waits until the server no
+// longer lists the write's connection, because the server then drops the unread requests. But the server may already
+// have read and queued the write. So settle then sends a barrier through the same queue.
 //
-// That suffices only for a single server.
+// These steps suffice only for a single server. A cluster needs settleReplicated.
 func (d server09) settle(ctx context.Context, target partition, lost *pool.LostError) error {
 	if target == metadata {
 		if err := untilReachable(ctx, d.revoker.revokeChanges); err != nil {
@@ -61,14 +61,16 @@ func (d server09) settle(ctx context.Context, target partition, lost *pool.LostE
 	if err := untilReachable(ctx, barrier); err != nil {
 		return err
 	}
+	// If the partition was still being created, the server retries the write later, so the barrier may have overtaken
+	// it.
 	if err := backoff.Sleep(ctx, routingWait); err != nil {
 		return err
 	}
 	return untilReachable(ctx, barrier)
 }
 
-// barrier returns nil once a write has been committed behind all that the target's primary had
-// admitted, or if no such write is possible.
+// barrier returns nil once the target's primary has committed a write after all those that it had admitted. It also
+// returns nil if no barrier is possible, as in an empty or missing partition.
 func (d *Driver) barrier(ctx context.Context, target partition) error {
 	if target == metadata {
 		defer d.lists.invalidate()
@@ -81,9 +83,9 @@ func (d *Driver) barrier(ctx context.Context, target partition) error {
 	return nil
 }
 
-// settleReplicated is settle for a cluster. A first barrier finds the primary, the only node
-// that can still commit the write, and a second one follows whatever that node has read.
-// An empty log has no barrier, so a send can still commit later: writer epochs hide it.
+// settleReplicated is settle for a cluster. A first barrier finds the primary, which is the only node that can still
+// commit the write. Once that node has dropped the connection, a second barrier waits for whatever it has read. An
+// empty log has no barrier, so a send can still commit later. Writer epochs hide such a send.
 func (d server09) settleReplicated(ctx context.Context, target partition, lost *pool.LostError) error {
 	barrier := func(ctx context.Context) error { return d.barrier(ctx, target) }
 	if err := untilReachable(ctx, barrier); err != nil || lost == nil {
@@ -103,13 +105,13 @@ func (d server09) awaitDisconnect(ctx context.Context, target partition, lost *p
 	return d.settler.Await(ctx, pool.ClosedConn{Peer: lost.Peer, List: list, Evict: evict})
 }
 
-// errPartialList means that a list of clients proves nothing about those that it lacks.
+// errPartialList means that a connection may be open although the list of clients lacks it.
 var errPartialList = driver.Unavailable(errors.New("the Iggy server's list of clients may be incomplete"))
 
-// clientsAt lists the authenticated connections of a target's likely primary. The server silently omits
-// those of a shard that is too slow or whose inbox is full, and such a shard may still execute
-// their requests. A list is therefore rejected if it took that long, or lacks one of the driver's
-// own connections.
+// clientsAt lists the authenticated connections of a target's likely primary. The server collects the list from its
+// shards. It silently omits a shard that is too slow or whose inbox is full, although that shard may still execute
+// requests. So clientsAt rejects a list that took shardTimeout or longer, or that lacks one of the driver's own
+// connections.
 func (d server09) clientsAt(ctx context.Context, target partition) ([]string, error) {
 	began, before := time.Now(), []string(nil)
 	for _, n := range d.nodes.Nodes() {
@@ -128,8 +130,8 @@ func (d server09) clientsAt(ctx context.Context, target partition) ([]string, er
 	return clients, nil
 }
 
-// metadataBarrier logs in. That is a metadata write without a lasting effect or a required
-// permission.
+// metadataBarrier is the metadata barrier for a single server. It logs in, which is a metadata write that has no
+// lasting effect and needs no permission.
 func (d server09) metadataBarrier(ctx context.Context) error {
 	server := d.nodes.Nodes()[0]
 	if err := server.Login(ctx, server.Credentials()); err != nil {

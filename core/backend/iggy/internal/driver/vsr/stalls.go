@@ -23,19 +23,19 @@ import (
 const (
 	// stallLogInterval is the least time between two log lines about one node.
 	stallLogInterval = time.Minute
-	// stallExpiry is the pause between two writes after which the second begins a new stall. Callers
-	// keep retrying during one, so another gateway has led the partition, or it was idle.
+	// stallExpiry is the pause between two uncommitted writes after which the second begins a new stall. Callers keep
+	// retrying during a stall. So a long pause means that the partition was idle, or that another gateway has led it.
 	stallExpiry = 15 * time.Minute
 )
 
-// stall is a partition's writes since its last commit that one node has left uncommitted.
+// stall is a period in which one node has accepted a partition's writes, and committed none of them.
 type stall struct {
 	mu            sync.Mutex
-	node          string
-	since, latest time.Time
+	node          string    // its address, or "" if there is no stall
+	since, latest time.Time // the times of the first and the last uncommitted write
 }
 
-// extend records such a write, and returns the time since the first.
+// extend records an uncommitted write, and returns how long the stall has lasted.
 func (s *stall) extend(node string, now time.Time) time.Duration {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -66,7 +66,7 @@ func newStallReporter(log *zap.Logger, election time.Duration) *stallReporter {
 	return &stallReporter{log: log, election: election, loggedAt: map[string]time.Time{}}
 }
 
-// observe takes the result of a write that a node has got for a partition.
+// observe records the result of a write to a partition at a node, and logs an error if a stall has lasted too long.
 func (r *stallReporter) observe(p partition, s *stall, node string, result error) {
 	if result == nil {
 		s.end()

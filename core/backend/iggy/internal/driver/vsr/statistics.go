@@ -22,8 +22,8 @@ func (d *Driver) onSomeNodes(t codec.Topic) bool {
 	return d.dialect == codec.V010 && t.Storage.Replicas > 0 && int(t.Storage.Replicas) < len(d.nodes.Nodes())
 }
 
-// describeAt returns one node's description of a topic, once it has reached a position in the
-// metadata log. It has no partitions if the node lacks the topic.
+// describeAt returns one node's topic statistics. The node must have reached the given position in the metadata log,
+// where 0 means any. The result has no partitions if the node lacks the topic.
 func (d *Driver) describeAt(ctx context.Context, n *cluster.Node, t driver.Topic, position uint64) (codec.Topic, error) {
 	request := node.Request{Request: codec.GetTopic(t.Stream, t.Name), Lane: pool.Admin, Name: pool.NameGetTopic}
 	request.Command.Context = frame.Context{MetadataOp: position}
@@ -55,8 +55,9 @@ func (d server010) statisticsAtPrimary(ctx context.Context, p partition) (iggcon
 	return stats, err
 }
 
-// gatherStatistics gives each partition of a described topic the most advanced statistics that any
-// node reports. It leaves out the nodes that do not respond, so that their partitions do not hold up the others.
+// gatherStatistics completes the statistics of a topic that is stored on only some nodes. It gives each partition the
+// most advanced statistics that any node reports. It skips the nodes that do not respond, so that their partitions do
+// not hold up the others.
 func (d *Driver) gatherStatistics(ctx context.Context, t driver.Topic, topic *codec.Topic) error {
 	for _, n := range d.nodes.Nodes() {
 		if !n.Reachable() {

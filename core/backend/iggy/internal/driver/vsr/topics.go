@@ -26,7 +26,8 @@ const (
 	maxLostRequests = 5
 )
 
-// change sends a metadata write that creates or deletes a number of partitions.
+// change sends a metadata write. partitions is how many the write creates or deletes, which extends its timeout.
+// Earlier unanswered changes are revoked first, so that they cannot take effect after this one.
 func (d *Driver) change(ctx context.Context, name pool.Name, r codec.Request, partitions uint32) error {
 	defer d.lists.invalidate()
 	if err := d.revoker.revokeChanges(ctx); err != nil {
@@ -89,12 +90,13 @@ func (d *Driver) Topic(ctx context.Context, t driver.Topic) (driver.TopicDetails
 	return driver.TopicDetails{TopicInfo: d.topicInfo(topic), Partitions: topic.Partitions}, nil
 }
 
+// describe returns the topic statistics. If the topic is missing, the driver forgets what it knew about it.
 func (d *Driver) describe(ctx context.Context, t driver.Topic) (codec.Topic, error) {
 	if err := checkNames(t.Stream, t.Name); err != nil {
 		return codec.Topic{}, err
 	}
 	topic, err := lookUp(ctx, d, pool.NameGetTopic, codec.GetTopic(t.Stream, t.Name), d.dialect.DecodeTopic, ierror.ErrTopicIdNotFound)
-	if err == nil && !isMeant(t, topic) { // or the node lags behind
+	if err == nil && !isMeant(t, topic) { // either the topic was recreated, or the node lags behind
 		return d.describeAtLeader(ctx, t)
 	}
 	if driver.IsMissing(err) {
@@ -215,7 +217,8 @@ func (d *Driver) AddPartitions(ctx context.Context, t driver.Topic, count uint32
 	return d.version.awaitReplaced(ctx, t, have, want)
 }
 
-// grow adds partitions until a topic has want. It settles a lost request and counts again.
+// grow adds partitions until the topic has want of them. After an unanswered request, it waits for the outcome and
+// counts the partitions again.
 func (d *Driver) grow(ctx context.Context, t driver.Topic, have, want uint32) error {
 	for lost := 0; have < want; {
 		count := min(want-have, partitionsPerRequest)
@@ -259,7 +262,7 @@ func (d *Driver) DeleteTopic(ctx context.Context, t driver.Topic) error {
 	switch {
 	case err == nil, driver.IsMissing(err):
 		d.forget(t)
-	case driver.AsUnanswered(err) != nil: // the incarnations stay until a description finds the topic gone
+	case driver.AsUnanswered(err) != nil: // the topic may still exist, so keep its incarnations
 		d.forgetLogs(t)
 	}
 	return err

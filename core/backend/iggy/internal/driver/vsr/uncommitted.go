@@ -9,16 +9,17 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/vsr/frame"
 )
 
-// A node of 0.9.0-edge.5 limits polls to its committed offset, but that is 0 for an empty log too. So
-// it serves a log's first message as soon as it has accepted it. If the node is cut off, the others
-// elect a primary without that message, and may commit another at offset 0. Consumers would have read
-// a record that never existed, and its producer could get an acknowledgement for it.
+// On a cluster, a node of 0.9.0-edge.5 can serve a log's first message before it is committed. The node limits polls
+// to its committed offset, but that offset is also 0 while nothing is committed. If the node is then cut off, the
+// others elect a primary without that message, and may commit another at offset 0. Consumers would have read a record
+// that never existed, and its producer could get an acknowledgement for it.
 //
 // A node's statistics count only what it has committed. They have to come from the node that is polled,
 // and before the poll, because an election in between can replace the message.
 
-// pollCommitted repeats a poll that shows only a first message. A node that has not committed one counts as
-// having an empty log, like any other that lags.
+// pollCommitted polls a partition. If the log seems to have only its first message, pollCommitted reads a node's
+// statistics, and then polls that node again. If the node has committed nothing, the result is an empty log, as from
+// any other node that lags behind.
 func (d server09) pollCommitted(ctx context.Context, p partition, from iggcon.PollingStrategy, count uint32) (driver.Polled, error) {
 	polled, err := d.pollChecked(ctx, p, from, count)
 	if err != nil || polled.Current > 0 || len(polled.Messages) == 0 {
@@ -42,7 +43,7 @@ func (d server09) pollCommitted(ctx context.Context, p partition, from iggcon.Po
 	return driver.Polled{}, driver.Unavailable(errStale)
 }
 
-// pollCommitted takes the primary at its word, because later servers record whether a log has a committed message.
+// pollCommitted needs no such check on server 0.10, which records whether a log has a committed message.
 func (d server010) pollCommitted(ctx context.Context, p partition, from iggcon.PollingStrategy, count uint32) (driver.Polled, error) {
 	return d.pollChecked(ctx, p, from, count)
 }

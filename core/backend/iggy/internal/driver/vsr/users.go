@@ -71,7 +71,7 @@ func (d *Driver) CheckPassword(ctx context.Context, name, password string) error
 			return driver.ErrInactive
 		}
 	}
-	d.checks.spend() // only a refusal proves that there was no session
+	d.checks.spend() // unless the server has refused the login, it may have opened a session
 	if err != nil {
 		return driver.Unavailable(err)
 	}

@@ -11,9 +11,9 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/vsr/node"
 )
 
-// version is how servers 0.9 and 0.10 differ in behaviour. codec.Dialect has their bytes.
+// version has the behavior in which servers 0.9 and 0.10 differ. codec.Dialect has the differences in their encoding.
 type version interface {
-	// capabilities adds to those that both have.
+	// capabilities adds the version's own capabilities to the common ones.
 	capabilities(*driver.Capabilities)
 	// exchangeWith is Driver.exchange for a partition.
 	exchangeWith(ctx context.Context, p partition, r node.Request) ([]byte, error)
@@ -52,6 +52,7 @@ func (d server09) exchangeWith(ctx context.Context, p partition, r node.Request)
 	return payload, err
 }
 
+// recoverChange cannot get the result from server 0.9. It records the write, so that its session is revoked.
 func (d server09) recoverChange(_ context.Context, r node.Request, lost *pool.LostError, unanswered error) error {
 	d.revoker.addChange(r.Name, lost)
 	return unanswered

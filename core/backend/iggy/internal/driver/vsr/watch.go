@@ -16,11 +16,11 @@ import (
 )
 
 const (
-	// waitTime is how long the server holds a waiting poll. A partition that is new to the
-	// watcher joins the next one.
+	// waitTime is how long the server holds a waiting poll. A partition that the watcher adds meanwhile has to wait
+	// for the next poll.
 	waitTime = time.Second
-	// newsInterval is the least time between two waiting polls, and quietInterval that after a
-	// poll which has brought no news.
+	// newsInterval is the least time between two waiting polls. quietInterval applies instead after a poll that has
+	// reported nothing new to the watcher.
 	newsInterval  = time.Millisecond
 	quietInterval = 100 * time.Millisecond
 )
@@ -35,13 +35,14 @@ func (d server010) Watch(ctx context.Context, t driver.Topic, w driver.Watcher) 
 	nodes.Wait()
 }
 
-// nodeWatch is the waiting polls of one topic at one node.
+// nodeWatch sends the waiting polls for one topic to one node, one after the other.
 type nodeWatch struct {
 	d       server010
 	node    *cluster.Node
 	topic   driver.Topic
 	watcher driver.Watcher
-	// reported are the ends that the watcher has been told, and may not have caught up with.
+	// reported has the log end offsets that were passed to Watcher.Arrived. Watcher.Ends may still be behind them, so
+	// the next poll waits from the higher offset, and does not report the same message again.
 	reported map[uint32]uint64
 }
 
@@ -84,7 +85,7 @@ func (w *nodeWatch) wait(ctx context.Context) time.Duration {
 	}
 	table, err := w.node.Wait(ctx, codec.Wait(w.topic.Stream, w.topic.Name, targets, waitTime), waitTime)
 	if code := driver.Code(err); code == codec.NotPrimary || code == codec.OtherIncarnation {
-		for id, r := range used { // the response does not say which
+		for id, r := range used { // the response does not say which route is out of date
 			topic.fail(id, r)
 		}
 		return quietInterval
@@ -108,6 +109,7 @@ func (w *nodeWatch) warn(err error) {
 	})
 }
 
+// report passes the results of a waiting poll to the watcher. It returns the same as wait.
 func (w *nodeWatch) report(table []codec.Waited, topic *topicRoutes, used map[uint32]*route) time.Duration {
 	interval, quiet := quietInterval, true
 	for _, entry := range table {

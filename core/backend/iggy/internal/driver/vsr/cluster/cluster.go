@@ -1,6 +1,6 @@
-// Package cluster finds the nodes behind the seed addresses, keeps a pool of connections
-// to each, and follows the elections of the metadata leader. A server outside a cluster is
-// a Cluster of one node.
+// Package cluster finds the nodes of an Iggy cluster, keeps a pool of connections to each, and follows the elections
+// of the metadata leader. The "seeds" are the addresses in iggy.address, and the "members" are the nodes that a seed
+// lists. A server outside a cluster is a Cluster of one node.
 package cluster
 
 import (
@@ -36,7 +36,7 @@ type Node struct {
 	dialect       codec.Dialect
 	// report is the node's latest response to the monitor.
 	report atomic.Pointer[report]
-	// firstRefusal is the first one that Start has seen.
+	// firstRefusal is the first refusal of the credentials that Start has seen from this node.
 	firstRefusal atomic.Pointer[node.Refusal]
 	warning      sync.Once
 }
@@ -169,11 +169,12 @@ func (c *Cluster) adopt(members []codec.Member) error {
 	return nil
 }
 
-// awaitNodes waits for a quorum of the nodes. It gives the others half the connect
-// timeout to connect or to fail, so that the first status is accurate.
+// awaitNodes waits until a quorum of the nodes is up. It then gives the other nodes up to half the connect timeout to
+// connect or to fail, so that the first Status is accurate.
 func (c *Cluster) awaitNodes(ctx context.Context) error {
 	var graceEnd time.Time
 	for {
+		// settled means that a leader is known, and that every node has either connected or failed to.
 		settled := c.Status().HasQuorum()
 		var missing []string
 		for _, n := range c.Nodes() {
@@ -181,7 +182,7 @@ func (c *Cluster) awaitNodes(ctx context.Context) error {
 				continue
 			}
 			failure := n.Failure()
-			if n.refusal() != nil { // a seed has accepted the same credentials
+			if n.refusal() != nil { // not final, because a seed has accepted the same credentials
 				c.reportRefusal(n)
 			} else if transport.IsFinal(failure) {
 				return failure
@@ -224,7 +225,7 @@ func closeAll(nodes []*Node) {
 // Nodes returns all nodes. The caller must not modify the slice.
 func (c *Cluster) Nodes() []*Node { return *c.nodes.Load() }
 
-// ByReplica returns the node with a codec.Member.Replica, or nil. A single server has any.
+// ByReplica returns the node with the given codec.Member.Replica, or nil. A single server matches every number.
 func (c *Cluster) ByReplica(replica uint8) *Node {
 	for _, n := range c.Nodes() {
 		if n.replica == replica || !c.Replicated() {
@@ -237,8 +238,9 @@ func (c *Cluster) ByReplica(replica uint8) *Node {
 // Replicated reports whether Start has found more than one node.
 func (c *Cluster) Replicated() bool { return c.replicated.Load() }
 
-// Up reports whether a single server is up, or a quorum of a cluster's nodes is reachable.
-// A write that one partition never answers closes a connection, but loses no node.
+// Up reports whether a single server is up, or a quorum of a cluster's nodes is reachable. A node of a cluster need
+// not have a connection in every lane: one stalled partition can make writes time out and close their connections,
+// although the node works.
 func (c *Cluster) Up() bool {
 	if c.Replicated() {
 		return c.hasQuorum((*Node).Reachable)

@@ -12,7 +12,7 @@ import (
 // monitorInterval is how often each node is asked for its leader.
 const monitorInterval = 250 * time.Millisecond
 
-// report is what a node has said about the cluster. The node may be out of date.
+// report is what a node last said about the cluster. The node's own view may be out of date.
 type report struct {
 	at     time.Time
 	leader string // its name, or "" if the node knows none
@@ -21,7 +21,7 @@ type report struct {
 // term is the time during which a quorum of the nodes names the same metadata leader.
 // Terms are compared by identity.
 type term struct {
-	leader int // its index
+	leader int // an index into Cluster.Nodes
 	number int // counts the terms that the gateway has seen before
 }
 

@@ -13,8 +13,12 @@ import (
 	"github.com/iggykafka/gateway/internal/util/backoff"
 )
 
-// refusalGrace is how long a node must keep refusing the credentials before that counts. A healthy
-// follower lags by up to half a second, and only a login tells it from a single server.
+// A node of a cluster checks credentials against the metadata that it has applied. If it lags behind, it can refuse
+// valid ones. A refusal by one node must therefore not end the gateway's start.
+//
+// refusalGrace is how long a node must keep refusing the credentials before the refusal counts. A healthy follower
+// lags by up to half a second. The wait also applies to a single server, because the gateway learns only after a
+// login whether a server belongs to a cluster.
 const refusalGrace = time.Second
 
 // awaitSeed is WaitUp, except that a refusal of the credentials is final only once all seeds have
@@ -40,6 +44,7 @@ func (n *Node) refusal() *node.Refusal {
 	return refusal
 }
 
+// keepsRefusing reports whether the node's refusals have lasted for refusalGrace.
 func (n *Node) keepsRefusing() bool {
 	latest := n.refusal()
 	if latest == nil {

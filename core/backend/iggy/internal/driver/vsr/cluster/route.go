@@ -6,12 +6,13 @@ import (
 	"sync/atomic"
 )
 
-// Route remembers the primary of a consensus group: the metadata, or a partition. Server
-// 0.9 has no request that names a partition's primary, so callers try the nodes in
-// turn. The zero value starts at the metadata leader, and so does every route after that
-// leader has changed: what ended its term has probably ended the primary's too.
+// Route remembers which node is probably the primary of a consensus group: the metadata, or a partition. Server 0.9
+// has no request that names a partition's primary, so callers try the nodes in turn. The zero value starts at the
+// metadata leader. When that leader changes, every route starts at the new leader, because the same failure has
+// probably replaced the partition's primary too.
 type Route struct{ hint atomic.Pointer[hint] }
 
+// hint is the index of the node to try first. It is valid only during its term.
 type hint struct {
 	first int
 	term  *term

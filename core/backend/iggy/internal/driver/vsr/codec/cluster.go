@@ -14,7 +14,7 @@ type Member struct {
 	Name    string
 	// Address is the advertised host:port of its TCP listener.
 	Address string
-	// Leader is true if the responding node takes it for the metadata leader.
+	// Leader is true if the responding node considers this member the metadata leader.
 	Leader bool
 }
 
@@ -59,6 +59,8 @@ func CreateConsumerGroup(stream, topic, name string) Request {
 	return write(opCreateConsumerGroup, newWriter().id(stream).id(topic).name(name))
 }
 
+// storeOffset encodes the offset of any kind of consumer. In all requests, u8(1) before a partition says that the
+// optional partition is present.
 func storeOffset(kind uint8, consumer, stream, topic string, partition uint32, offset uint64) Request {
 	const quorum = 1
 	w := newWriter().u8(kind).id(consumer)

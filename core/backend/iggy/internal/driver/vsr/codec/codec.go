@@ -24,8 +24,9 @@ const (
 	V010 Dialect = 12<<10 | 2
 )
 
-// DialectOf returns the dialect of a server, given the range of versions that it accepts. Since
-// protocol 0.12, layouts change with the patch level too.
+// DialectOf returns the dialect of a server, given the range of versions that it accepts. ok is false if this package
+// implements none of them. Within protocol 0.11, the patch level (the low 10 bits) does not affect layouts. Since
+// 0.12 it does.
 func DialectOf(oldest, newest frame.Version) (_ Dialect, ok bool) {
 	if newest>>10 == V09.Version()>>10 {
 		return V09, oldest <= V09.Version()

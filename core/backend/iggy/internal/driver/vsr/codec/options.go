@@ -88,8 +88,8 @@ type Storage struct {
 	Release bool
 }
 
-// topicOptions decodes a block of options into t. The server stores these options in their
-// canonical kinds, whatever the creator sent.
+// topicOptions decodes a block of options into t. It needs to accept only one value type for each numeric option,
+// because the server converts whatever type the topic's creator has sent.
 func (r *reader) topicOptions(t *Topic, options []byte, d Dialect) {
 	s, block := &t.Storage, reader{rest: options}
 	for block.more() {

@@ -13,6 +13,7 @@ const singleConsumer = 1
 
 // Poll reads at most count messages. It stores no consumer offset.
 func Poll(stream, topic string, partition uint32, from iggcon.PollingStrategy, count uint32) Request {
+	// The consumer has the numeric ID 0, in 4 bytes. The last byte turns auto-commit off.
 	w := newWriter().u8(singleConsumer).u8(numericID).u8(4).u32(0)
 	w = w.id(stream).id(topic).u8(1).u32(partition)
 	return read(codePoll, w.u8(uint8(from.Kind)).u64(from.Value).u32(count).u8(0))
@@ -55,8 +56,8 @@ func (d Dialect) DecodePolled(into []iggcon.IggyMessage, body []byte) (driver.Po
 	return driver.Polled{Current: current, Messages: messages}, nil
 }
 
-// batch returns the header and the messages of a batch, or nil twice. The server may have cut
-// messages off either end, so only a message's own delta gives its offset.
+// batch returns the header and the messages of a batch, or nil twice. The server may have cut messages off either end
+// of the batch. A message's offset therefore follows from its own offset delta, and not from its position.
 func (r *reader) batch() (header, messages []byte) {
 	if header = r.take(batchHeaderSize); header == nil {
 		return nil, nil

@@ -72,10 +72,12 @@ func Send(buf []byte, stream, topic string, partition uint32, runs ...*driver.Ru
 		return Request{}, ierror.ErrInvalidMessagesCount
 	}
 	const byPartitionID = 2
+	// routing is the size of the fields between their length prefix and the batch: stream, topic, partition and
+	// count.
 	routing := 2 + len(stream) + 2 + len(topic) + 2 + 4 + 4
 	start := frame.HeaderSize + 4 + routing
-	// The batch checksum covers the header's other fields and the checksum of each message.
-	// They are collected in the frame's spare capacity.
+	// The batch checksum covers the header's other fields and the checksum of each message. These bytes are collected
+	// in covered, which uses the frame's spare capacity.
 	const fields = batchChecksumAt + 4
 	w := writer(slices.Grow(buf[:0], start+batchHeaderSize+fields+8*count)[:frame.HeaderSize])
 	w = w.u32(uint32(routing)).id(stream).id(topic).u8(byPartitionID).u8(4).u32(partition).u32(uint32(count))
@@ -112,9 +114,9 @@ func Send(buf []byte, stream, topic string, partition uint32, runs ...*driver.Ru
 	return request, nil
 }
 
-// baseOrigin chooses the origin time of a batch. A message stores its own as a u32 of
-// microseconds after that, which spans 71.6 minutes. If the messages do not all fit, the
-// window is placed around their median.
+// baseOrigin chooses the origin time of a batch. A message stores its own origin time as a u32 of microseconds after
+// the batch's, so a batch can represent a window of 71.6 minutes. If the messages do not all fit, the window is
+// placed around their median, and fit is false.
 func baseOrigin(runs []*driver.Run) (origin uint64, fit bool) {
 	lowest, highest := uint64(math.MaxUint64), uint64(0)
 	for _, run := range runs {

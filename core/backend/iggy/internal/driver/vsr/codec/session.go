@@ -21,13 +21,14 @@ type Credentials struct{ Username, Password, Token string }
 // BindSecret is random. With server 0.10, it lets another connection continue a session.
 type BindSecret [32]byte
 
-// introduction begins a login. The frame never grows, so no copy of a secret is left behind.
+// introduction begins a login. The frame gets its full capacity at once, because growing it would leave a copy of the
+// secret in memory.
 func introduction(version frame.Version) writer {
 	return writer(frame.New(128 + 2*MaxName)).u32(uint32(version)).name(clientName).name(clientVersion)
 }
 
-// ProbeVersion is a login with a version that no server accepts. The refusal names the
-// versions that this one does.
+// ProbeVersion is a login with a protocol version that no server accepts. The server's refusal names the versions
+// that it does accept.
 func ProbeVersion() Request {
 	const ancient Dialect = 1
 	return ancient.Register(BindSecret{}, Credentials{})
@@ -50,7 +51,8 @@ func (d Dialect) Register(secret BindSecret, c Credentials) Request {
 // Bind attaches a connection to a session of server 0.10, on any node. The response is that to
 // Register, without a result section. The caller should clear the frame after sending it.
 func Bind(session frame.Sender, secret BindSecret) Request {
-	// A session's number is the position of its login in the metadata log.
+	// Bind needs the session's number, and a position in the metadata log. The number is the position of the
+	// session's login, so it serves as both.
 	w := append(introduction(V010.Version()), session.Client[:]...).u64(session.Session).u64(session.Session)
 	return read(codeBind, append(w, secret[:]...))
 }

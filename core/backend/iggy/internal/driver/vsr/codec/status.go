@@ -31,7 +31,7 @@ const (
 	ShardSilent ierror.Code = 11001
 )
 
-// Transient reports whether a code is no result: the same request may get another one later.
+// Transient reports whether a code is only provisional: a repetition of the request may get a different result.
 func Transient(code ierror.Code) bool {
 	return code == NotCommitted || code == NotAccepted || code == NotPrimary || code == TooManyWaits
 }
@@ -86,10 +86,10 @@ func StatusError(status uint32) error {
 	return statusError(code)
 }
 
-// MaxResultSize is the number of bytes at the beginning of a body that decide the status of Result.
+// MaxResultSize is how many bytes of a body Result needs in order to find the status.
 const MaxResultSize = 12
 
-// HasResult reports whether the response to a command is for Result.
+// HasResult reports whether the body of the response to a command has the format that Result decodes.
 func HasResult(c frame.Command) bool { return c.Operation != frame.Read && c.Operation != opSend }
 
 // Result splits the body of a response to a write other than a send. The body starts

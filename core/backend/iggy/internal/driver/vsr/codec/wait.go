@@ -11,8 +11,8 @@ const (
 	MaxWaitTargets = 1000
 	// WaitMargin is how long after the end of its wait the server may take to respond.
 	WaitMargin = 2 * time.Second
-	// waitBytes is the smallest byte limit that the server accepts. It returns a larger first
-	// message all the same.
+	// waitBytes is the smallest limit on a response's bytes that the server accepts. If the first message is larger,
+	// the server still returns it.
 	waitBytes = 40 + batchHeaderSize + messageHeaderSize
 )
 
@@ -23,8 +23,8 @@ type WaitTarget struct {
 	Incarnation uint64
 }
 
-// Wait asks a node of server 0.10 to respond when any target has a message, or after the wait.
-// The node must be the primary of all targets. The response holds at most one message.
+// Wait encodes a "waiting poll", which asks a node of server 0.10 to respond as soon as any target has a message, or
+// after the wait. The node must be the primary of all targets. The response holds at most one message.
 func Wait(stream, topic string, targets []WaitTarget, wait time.Duration) Request {
 	const minCount, count, autoCommit, owner = 1, 1, 0, 0
 	w := newWriter().u8(singleConsumer).u8(numericID).u8(4).u32(0).id(stream).id(topic)
@@ -36,7 +36,7 @@ func Wait(stream, topic string, targets []WaitTarget, wait time.Duration) Reques
 	return read(codeFetch, w)
 }
 
-// Waited is what the response to Wait says about one target. Quiet targets may be left out.
+// Waited is what the response to Wait says about one target. Targets without new messages may be left out.
 type Waited struct {
 	Partition uint32
 	// Status is an Iggy error code, or 0.

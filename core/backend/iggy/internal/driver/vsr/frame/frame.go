@@ -67,7 +67,7 @@ type Command struct {
 	Context Context
 }
 
-// Context ties a request to one life of a partition.
+// Context says which incarnation of a partition a request is for. A recreated partition rejects the request.
 type Context struct {
 	// Incarnation changes when the partition is recreated.
 	Incarnation uint64

@@ -2,19 +2,23 @@ package node
 
 import "sync"
 
-// writesUpToDeletion is the fewest metadata writes that end with a deletion: a login, a stream and a topic come first.
+// writesUpToDeletion is the earliest position in the metadata log at which a topic can be deleted. A login, the
+// creation of a stream and the creation of the topic have to come first.
 const writesUpToDeletion = 4
 
-// history recognizes a server whose data directory is new. The number of a session is the position of its login
-// in the metadata log, which survives restarts. So while a pool's sessions begin low enough and have no gap,
-// the server has never deleted anything.
+// history recognizes a server that has never deleted a topic, so that no files of one can be left.
+//
+// The number of a session is the position of its login in the metadata log, which survives restarts. Suppose that the
+// pool's sessions have the numbers 2, 3 and 4. Only one write came before them, which is too few for a deletion, and
+// none came between them. So nothing had been deleted by the last of those logins.
 type history struct {
 	mu                      sync.Mutex
-	logins, lowest, highest uint64
-	// blank is the number of logins when that last held, or 0.
+	logins, lowest, highest uint64 // the count of the pool's sessions, and the range of their numbers
+	// blank is the value of logins when the numbers last proved that nothing had been deleted, or 0.
 	blank uint64
 }
 
+// add records the session number of a login.
 func (h *history) add(session uint64) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -28,8 +32,9 @@ func (h *history) add(session uint64) {
 	}
 }
 
-// KnowsAllDeletions reports whether the responses of server 0.9 are from a process that has itself committed every
-// deletion in its data directory. false means unknown. It is for a pool that does not share its Options.Generation.
+// KnowsAllDeletions reports whether server 0.9 has not restarted since a time at which it had never deleted a topic.
+// The running process has then committed every deletion itself, so no restart has interrupted the removal of files.
+// false means unknown. It is for a pool that does not share its Options.Generation.
 func (p *Pool) KnowsAllDeletions() bool {
 	p.history.mu.Lock()
 	defer p.history.mu.Unlock()

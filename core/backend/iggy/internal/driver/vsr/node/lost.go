@@ -9,6 +9,10 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/vsr/codec"
 )
 
+// This file acts on the session of a lost write, which is one whose connection closed without a conclusive response.
+// With server 0.9, the session can be revoked. With server 0.10, it can be continued, to repeat the write or to log
+// out.
+
 // Carried reports whether a lost write was sent to this pool's server.
 func (p *Pool) Carried(lost *pool.LostError) bool {
 	pooled, ok := lost.Session.(*pooledSession)
@@ -65,7 +69,8 @@ func (p *Pool) resume(ctx context.Context, lost *pool.LostError, work time.Durat
 	return p.Use(ctx, pooled.session, func(c *pool.Conn) error { return f(pooled.session, c) })
 }
 
-// Abandoned is a write whose connection was closed without a logout, after its response.
+// Abandoned is a write with which a self-test simulates a lost response. Its response has arrived, and its connection
+// was then closed without a logout.
 type Abandoned struct {
 	Response Response
 	Lost     *pool.LostError

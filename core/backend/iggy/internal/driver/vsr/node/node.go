@@ -67,8 +67,8 @@ type Request struct {
 	Work   time.Duration
 }
 
-// Repeatable reports whether the driver relies on a session to execute a repeated request only
-// once. If a deletion of segments were executed twice, it would delete live messages.
+// Repeatable reports whether the driver may send the request again, and rely on the session to execute it only once.
+// That is too risky for a deletion of segments, whose second execution would delete live messages.
 func (r Request) Repeatable() bool { return r.ChangesMetadata() && r.Name != NameDeleteSegments }
 
 // Do is pool.Pool.Do.
@@ -81,8 +81,9 @@ func (p *Pool) Do(ctx context.Context, r Request) (Response, error) {
 	return Response(response), err
 }
 
-// RunsSince is SameServerSince, but asks the server if that is unknown, as it is just after a spare
-// connection was opened. A restart would have broken the connections of that generation.
+// RunsSince reports whether the server has kept running since a generation. Unlike SameServerSince, it sends a ping
+// if that is unknown, as it is just after a spare connection was opened. A response on a connection of that
+// generation or an earlier one is proof, because a restart would have broken the connection.
 func (p *Pool) RunsSince(ctx context.Context, generation uint64) bool {
 	if p.SameServerSince(generation) {
 		return true
@@ -128,8 +129,8 @@ func (r Response) Result() ([]byte, error) {
 	return payload, codec.StatusError(status)
 }
 
-// finality returns nil if a response is the final result of a metadata write. Server 0.9 marks
-// none as final, so only its successes count.
+// finality returns nil if the response is the final result of a metadata write, and otherwise ErrPending or
+// errNotFinal. Server 0.9 does not mark responses as final, so only its successes count as such.
 func (r Response) finality(dialect codec.Dialect) error {
 	_, err := r.Result()
 	switch proven, _ := r.Commit(); {
@@ -149,8 +150,8 @@ func (r Response) notFound() bool {
 	return driver.Code(err) == ierror.ResourceNotFoundCode
 }
 
-// ErrPending means that the server may still complete a metadata write. Server 0.9 says so while it
-// commits another, and server 0.10 to every deletion, which waits for the affected partitions.
+// ErrPending means that the server may still complete a metadata write. Server 0.9 responds so while it commits
+// another write. Server 0.10 first responds so to every deletion, which waits for the affected partitions.
 var ErrPending = errors.New("the Iggy server has not completed the request yet")
 
 var errNotFinal = errors.New("the Iggy server does not prove that its result is final")
@@ -175,7 +176,7 @@ func (protocol) ParseHeader(header []byte) (pool.Header, error) {
 	return pool.Header{Number: reply.Number, Status: reply.Status, BodySize: reply.BodySize}, nil
 }
 
-// Unsolicited skips the response. After a failover, a cluster can deliver one to the wrong connection.
+// Unsolicited skips the response. After a failover, a cluster can deliver a response to the wrong connection.
 func (protocol) Unsolicited([]byte) error { return nil }
 
 func (p protocol) Judge(r *pool.Request, response pool.Response) (pool.Verdict, error) {
@@ -189,7 +190,7 @@ func (p protocol) Judge(r *pool.Request, response pool.Response) (pool.Verdict, 
 		switch err := Response(response).finality(p.dialect); {
 		case errors.Is(err, ErrPending):
 			return pool.Pending, err
-		case r.Name == NameBarrier && Response(response).notFound(): // the expected result, which follows a commit
+		case r.Name == NameBarrier && Response(response).notFound(): // the metadata barrier is meant to fail so, after its commit
 			return pool.Answered, nil
 		case err != nil && response.Repeated: // the refusal of a repetition does not undo the first request
 			return pool.Undecided, err
@@ -198,7 +199,8 @@ func (p protocol) Judge(r *pool.Request, response pool.Response) (pool.Verdict, 
 	return pool.Answered, nil
 }
 
-// Ping needs the session with server 0.10, which still answers a plain ping after that has expired.
+// Ping returns GetMe for server 0.10. That server answers a plain ping even after the session has expired, so a plain
+// ping would not show whether the connection can still be used.
 func (p protocol) Ping() []byte {
 	if p.dialect == codec.V010 {
 		return sealed(codec.GetMe())

@@ -21,8 +21,8 @@ import (
 // roundTripper seals and sends a request on some connection.
 type roundTripper func(request []byte) (pool.Response, error)
 
-// ask sends a request of the session itself, and clears it, because it may hold a secret. The error
-// may be the server's.
+// ask sends a request that manages the session, such as a login. It clears the request afterwards, because that may
+// hold a secret. The error may be the server's.
 func (roundTrip roundTripper) ask(r codec.Request) (Response, error) {
 	response, err := roundTrip(sealed(r))
 	clear(r.Frame)
@@ -36,7 +36,8 @@ type session struct {
 	credentials codec.Credentials
 	sender      frame.Sender
 	secret      codec.BindSecret
-	// bindOnly is set once the session is kept only for the sake of a lost write.
+	// bindOnly is set once the session is kept only to resolve a lost write. open then fails if the session has
+	// ended, instead of registering a new one.
 	bindOnly bool
 	// replaces is the client ID of the session that this one revokes, or zero.
 	replaces [16]byte
@@ -51,6 +52,8 @@ func (s *session) resumable() bool { return s.dialect == codec.V010 && s.sender.
 
 func (s *session) Open(c *pool.Conn) (peer string, err error) { return "", s.open(c.RoundTrip) }
 
+// open authenticates a connection. It continues the session if the server may still have it ("bind"), and otherwise
+// logs in ("register").
 func (s *session) open(roundTrip roundTripper) error {
 	if !s.resumable() && !s.bindOnly {
 		return s.register(roundTrip)
@@ -79,12 +82,13 @@ func (s *session) register(roundTrip roundTripper) error {
 	if err != nil {
 		return driver.BadReply(err)
 	}
-	// The server states its newest version. If that is later than ours, it has checked its range.
+	// The response states the server's newest protocol version. A newer server has checked that it accepts the
+	// driver's version, so only an older one has to be rejected here.
 	if s.dialect == codec.V010 && registered.Protocol < s.dialect.Version() {
 		return &frame.Eviction{Reason: frame.IncompatibleProtocol, Min: registered.Protocol, Max: registered.Protocol}
 	}
-	// With numbers from a random point between 2^61 and 2^62, a response that reaches the
-	// wrong connection matches no request there.
+	// Request numbers start at a random point between 2^61 and 2^62. If a response reaches the wrong connection, it
+	// then matches no request there.
 	s.sender.Session, s.sender.Number = registered.ID, binary.LittleEndian.Uint64(random[16:])>>3|1<<61
 	return nil
 }
@@ -144,7 +148,7 @@ func (s *pooledSession) Open(c *pool.Conn) (peer string, err error) {
 	if _, err := s.session.Open(c); err != nil {
 		return "", s.protocol.explain(err)
 	}
-	if s.dialect == codec.V010 { // nothing depends on its list of connections
+	if s.dialect == codec.V010 { // the driver never looks for a connection in this server's list of clients
 		return "", nil
 	}
 	response, err := c.RoundTrip(sealed(codec.GetMe()))
@@ -168,7 +172,7 @@ func (p protocol) diagnose(ctx context.Context, dialer transport.Dialer, err err
 	return err
 }
 
-// explain makes the failures of a login final that a retry cannot fix.
+// explain turns the error of a login into a final one (see transport.IsFinal) if a retry cannot fix it.
 func (p protocol) explain(err error) error {
 	if errors.Is(err, frame.ErrMalformed) {
 		return &driver.ConfigError{Key: "iggy.protocol", Cause: fmt.Errorf("the server at %s does not speak the protocol of Iggy 0.9 or 0.10", p.cfg.Address)}

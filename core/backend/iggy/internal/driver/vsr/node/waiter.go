@@ -16,10 +16,15 @@ import (
 	"github.com/iggykafka/gateway/internal/util/iolock"
 )
 
+// A waiting poll is a request that server 0.10 holds until a message arrives. It would occupy a pooled connection for
+// that time, so waiting polls share a separate connection, on which many can be in flight.
+
 const (
-	// maxWaits is below the server's default of 64 for a session, which abandoned waits also count against.
+	// maxWaits limits the waiting polls in flight. By default, the server allows a session 64. The driver's limit is
+	// lower, because the server also counts the polls that the driver has abandoned.
 	maxWaits = 56
-	// maxWaitBody is how much of a response is kept. That covers its table; messages follow.
+	// maxWaitBody is how much of a response is kept. It covers the table of partitions. The messages after that table
+	// are not needed.
 	maxWaitBody = 64 << 10
 	// redialInterval is the least time between two logins for waiting polls.
 	redialInterval = 2 * time.Second
@@ -131,7 +136,7 @@ type sharedConn struct {
 	awaited map[uint64]chan pool.Response
 }
 
-// copySession returns the session for another connection. Late requests may still use this one's.
+// copySession returns a copy of the session for another connection. Late requests may still use the original.
 func (c *sharedConn) copySession() *session {
 	c.writing.Lock()
 	defer c.writing.Unlock()
