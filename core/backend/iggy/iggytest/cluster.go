@@ -59,7 +59,7 @@ func EachCluster(t *testing.T, test func(t *testing.T, c Cluster)) {
 	t.Run("real", func(t *testing.T) { test(t, RealCluster(t)) })
 }
 
-// roster implements Cluster for any kind of node.
+// roster implements Cluster for real and fake nodes alike. It finds out their state by sending requests.
 type roster struct {
 	t       testing.TB
 	nodes   []Node
@@ -115,6 +115,7 @@ func (r roster) AwaitHealthy() {
 	})
 }
 
+// await repeats check until it succeeds, and fails the test after startTimeout. failure describes the cluster then.
 func (r roster) await(failure string, check func() error) {
 	r.t.Helper()
 	for end := time.Now().Add(startTimeout); ; time.Sleep(probeInterval) {
@@ -128,7 +129,8 @@ func (r roster) await(failure string, check func() error) {
 	}
 }
 
-// probe logs in to a node, and reports whether the node commits a metadata change.
+// probe logs in to a node, and reports whether the node is the leader. Only the leader commits a metadata change, so
+// probe asks to delete a token that does not exist.
 func (r roster) probe(address string) (leads bool, err error) {
 	socket, err := wiretest.Dial(address, nil, probeTimeout)
 	if err != nil {

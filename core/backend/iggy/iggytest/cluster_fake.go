@@ -8,9 +8,9 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/iggytest/internal/fakecluster"
 )
 
-// FakeNodes is a Cluster in this process. Its nodes share one fake server, and each shows
-// the part of it that a real node could have applied. A follower lags by 100 ms, and so
-// does a new leader until it commits something. An election takes 100 ms.
+// FakeNodes is a Cluster in this process. Its nodes share one fake server, and each node shows the part of that
+// server's state which a real node could have applied. A follower lags by 100 ms, and so does a new leader until it
+// commits something. An election takes 100 ms.
 type FakeNodes struct {
 	roster
 	// Storage holds the committed state. Use it to lose messages or to inject faults.
@@ -92,10 +92,9 @@ func (f *FakeNodes) KeepMovingPrimaries(interval time.Duration) {
 // something itself or catchUp is called.
 func (f *FakeNodes) Lag(node int) (catchUp func()) { return f.cluster.Nodes()[node].Lag() }
 
-// DelaySend takes the next send to a topic and closes its connection. The channel is closed
-// at that moment. commit stores the send, and delivers its confirmation to all clients of
-// the primary, for which it is not meant. Server 0.10 receives the send at commit, and may
-// refuse it.
+// DelaySend simulates a send that commits late. It holds back the next send to a topic, closes that send's
+// connection, and closes taken. commit then stores the send, and wrongly delivers its confirmation to all clients of
+// the primary. Server 0.10 instead receives the send only at commit, and may refuse it.
 func (f *FakeNodes) DelaySend(topic string) (taken <-chan struct{}, commit func()) {
 	if f.version == V010 {
 		return f.Storage.DelaySend(topic)

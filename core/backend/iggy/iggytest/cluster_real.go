@@ -12,8 +12,9 @@ import (
 	"github.com/iggykafka/gateway/internal/test/porttest"
 )
 
-// advertisedHost is where a real node's clients connect. A link there forwards to the
-// same port of 127.0.0.1, because a node can advertise another host but no other port.
+// advertisedHost is the host to which a real node's clients connect. A proxy (see link) listens there, and forwards
+// to the same port of 127.0.0.1. The proxy needs its own host, because a node can advertise a different host, but not
+// a different port.
 const advertisedHost = "127.0.0.2"
 
 // RealCluster starts three real nodes that elect a new leader after two seconds, or skips
@@ -72,6 +73,7 @@ func portOf(address string) string {
 	return port
 }
 
+// realNode is a real server whose connections all pass through links, so that a test can cut them.
 type realNode struct {
 	*Process
 	clients *link
@@ -107,7 +109,7 @@ type link struct {
 	target   string
 
 	mu     sync.Mutex
-	blocks int
+	blocks int // the link refuses connections while this is positive
 	conns  map[net.Conn]struct{}
 }
 
@@ -176,7 +178,8 @@ func (l *link) remove(c net.Conn) {
 	delete(l.conns, c)
 }
 
-// block adds or removes a reason to refuse connections. Either end of a link can have one.
+// block changes the number of reasons to refuse connections. It is a count, because the nodes at both ends of a link
+// can be cut off independently.
 func (l *link) block(delta int) {
 	l.mu.Lock()
 	l.blocks = max(l.blocks+delta, 0)

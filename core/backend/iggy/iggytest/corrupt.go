@@ -64,8 +64,8 @@ func LoseOffsets(server Server) {
 	}
 }
 
-// InterruptDeletion calls a function that deletes topics, and kills server 0.9 as if it had not removed their
-// files yet. A real server gets them back from a copy.
+// InterruptDeletion calls deleteTopics, and then kills server 0.9 as if it had not yet removed the topics' files. For
+// a real server, it copies the files beforehand, and restores them after the kill.
 func InterruptDeletion(server Server, deleteTopics func()) {
 	p, real := server.(*Process)
 	if !real {

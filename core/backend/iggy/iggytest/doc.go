@@ -1,6 +1,5 @@
-// Package iggytest has Iggy servers for tests: the real one, started as a process
-// of its own, and a stand-in that speaks enough of the protocol for the gateway
-// and injects faults.
+// Package iggytest starts Iggy servers for tests. A server is either real, and runs as a separate process, or a fake
+// (the "stand-in"), which speaks enough of the protocol for the gateway and can inject faults.
 //
 // This package is for tests that run a gateway or a plugin on the Iggy backend.
 //

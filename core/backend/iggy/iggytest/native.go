@@ -27,9 +27,9 @@ func (r Refusal) needsNewConnection() bool {
 	return r == unauthenticated || r == notAdmitted || r == notPrimary
 }
 
-// Native is Iggy's root user with a client of its own, for any version of a real or fake server or
-// cluster. It shares no code with the gateway's driver. After an error other than a Refusal, the
-// request may have taken effect. It is not safe for concurrent use.
+// Native is a native Iggy client that acts as the root user. It works with any version of a real or fake server or
+// cluster, and shares no code with the gateway's driver. After an error other than a Refusal, the request may have
+// taken effect. It is not safe for concurrent use.
 type Native struct {
 	// Timeout limits each request. It is a minute at first.
 	Timeout time.Duration
@@ -56,6 +56,8 @@ func (n *Native) Close() {
 	n.bridges.Wait()
 }
 
+// connect logs in at the first address. Native speaks only the protocol of server 0.8, so for a later server, it
+// sends its requests through a vsrtest.Bridge.
 func (n *Native) connect() error {
 	socket, err := network.Dial(context.Background(), n.network, &net.Dialer{Timeout: n.Timeout}, n.addresses[0])
 	if err != nil {
@@ -91,7 +93,8 @@ func (n *Native) exchange(code uint32, body []byte) ([]byte, error) {
 	return reply, err
 }
 
-// call tries each node once, unless one may have executed the request.
+// call sends a request. If a node is unreachable or not responsible, call tries the next one, and each at most once.
+// It does not repeat a request that may have been executed.
 func (n *Native) call(code uint32, body []byte) (reply []byte, err error) {
 	for range n.addresses {
 		sent := false
@@ -181,8 +184,8 @@ func (n *Native) DeletePartitions(stream, topic string, count uint32) error {
 	return n.change(wiretest.DeletePartitions, binary.LittleEndian.AppendUint32(topicBody(stream, topic), count))
 }
 
-// Send sends messages in one request. Their ids count from 1 in each request, so only the server's
-// time tells them from earlier ones.
+// Send sends messages in one request. Their IDs count from 1 in each request, so messages of different requests can
+// have the same ID. Only the server's timestamp then tells them apart.
 func (n *Native) Send(stream, topic string, partition uint32, payloads ...string) error {
 	messages := make([]wiretest.Message, len(payloads))
 	for i, payload := range payloads {

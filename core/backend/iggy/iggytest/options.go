@@ -30,20 +30,20 @@ type options struct {
 	skew           time.Duration
 }
 
-// Env sets one more variable of the environment of a real server.
+// Env sets an environment variable for a real server.
 func Env(name, value string) Option {
 	return func(o *options) { o.env = append(o.env, name+"="+value) }
 }
 
-// NoFsync has the server leave data in the page cache, which kill -9 does not
-// lose. With server 0.9, each topic decides that.
+// NoFsync makes the server leave data in the page cache, where it survives kill -9. With server 0.9, that is an
+// option of each topic instead.
 func NoFsync() Option {
 	return func(o *options) { o.noFsync = true }
 }
 
-// Retention has a real server cut its logs: segments of 1 MiB, looked at every
-// 200 ms. The stand-in takes topics of that size and cuts nothing by itself. With
-// server 0.9, the size applies to the topics that are created through SDKAddress.
+// Retention makes a real server apply retention quickly: it has segments of 1 MiB, and its cleaner runs every 200 ms.
+// The fake accepts size limits from 1 MiB on, but deletes nothing by itself. With server 0.9, the segment size
+// applies to the topics that are created through SDKAddress.
 func Retention() Option {
 	return func(o *options) {
 		o.segment = 1 << 20
@@ -51,15 +51,14 @@ func Retention() Option {
 	}
 }
 
-// TLS has the server speak TLS with a certificate and its key, files in PEM.
+// TLS makes the server use TLS, with a certificate and its key in PEM files.
 func TLS(certFile, keyFile string) Option {
 	return func(o *options) { o.cert, o.key = certFile, keyFile }
 }
 
-// Lossy has the server save messages only now and then, as Iggy does by default:
-// a kill loses some. The stand-in loses the last n of every partition; how many
-// the real server loses is not said. A real server 0.9 loses only messages of topics
-// that are created through SDKAddress.
+// Lossy makes the server buffer messages before it saves them, as Iggy does by default, so that a kill loses some.
+// The fake loses the last n messages of every partition, and a real server an unspecified number. A real server 0.9
+// loses only messages of topics that are created through SDKAddress.
 func Lossy(n int) Option {
 	return func(o *options) { o.lose, o.lossy = n, true }
 }
@@ -88,8 +87,8 @@ func collect(opts []Option) options {
 	return o
 }
 
-// environment is what iggy-server is started with. flat is for 0.9.0 and later, whose
-// configuration has no table "system".
+// environment returns the environment variables for iggy-server. flat is for 0.9.0 and later, whose configuration has
+// no table "system".
 func (o options) environment(address, data string, flat bool) []string {
 	env := []string{
 		"IGGY_ROOT_USERNAME=" + Username, "IGGY_ROOT_PASSWORD=" + Password,
@@ -118,8 +117,8 @@ func (o options) environment(address, data string, flat bool) []string {
 	return env
 }
 
-// storage08 has the settings that became topic options in server 0.9, which does not
-// start with them.
+// storage08 returns the storage settings of server 0.8. They are topic options in server 0.9, which refuses to start
+// with these variables.
 func (o options) storage08() []string {
 	save, fsync := "1", "true"
 	if o.lossy {

@@ -14,14 +14,13 @@ import (
 	"github.com/iggykafka/gateway/internal/test/porttest"
 )
 
-// Absent is why a test that needs the real server is skipped.
+// Absent is the message with which a test is skipped if it needs the real server 0.8, and there is none.
 const Absent = "no iggy-server on PATH or in IGGY_SERVER"
 
 // maxOutput is how much of a server's output a failed test shows, in bytes.
 const maxOutput = 32 << 10
 
-// Process is a real server, in a process of its own. All methods end the test
-// when they fail.
+// Process is a real server that runs as a child process. Its methods fail the test on an error.
 type Process struct {
 	t testing.TB
 	*process
@@ -29,9 +28,8 @@ type Process struct {
 
 var _ Server = (*Process)(nil)
 
-// Real starts the real server over an empty directory, or skips the test where
-// there is none. It saves every message before it answers and forces it to the
-// disk (NoFsync).
+// Real starts a real server with an empty data directory, or skips the test if there is no binary. By default, server
+// 0.8 saves and syncs every message before it responds (see Lossy and NoFsync).
 func Real(t testing.TB, opts ...Option) *Process {
 	t.Helper()
 	o := collect(opts)
@@ -72,7 +70,7 @@ func findOrSkip(t testing.TB, v Version) string {
 	return path
 }
 
-// find returns the absolute path of a program, and "" where there is none.
+// find returns the absolute path of a program, or "" if it is not found or the system is not Linux.
 func find(name string) string {
 	if runtime.GOOS != "linux" {
 		return ""
@@ -88,7 +86,7 @@ func find(name string) string {
 	return path
 }
 
-// newProcess has a process over dir that does not run yet.
+// newProcess prepares a server that keeps its data in dir. It does not start it.
 func newProcess(binary, dir string, o options) (*process, error) {
 	data := filepath.Join(dir, "data")
 	if err := os.Mkdir(data, 0o700); err != nil {
@@ -109,6 +107,7 @@ func newProcess(binary, dir string, o options) (*process, error) {
 	return &process{binary: binary, data: data, output: filepath.Join(dir, "iggy-server.log"), options: o, flat: flat, port: port}, nil
 }
 
+// finish kills the server at the end of a test, and shows its output if the test has failed.
 func (p *Process) finish() {
 	p.t.Helper()
 	if err := p.kill(); err != nil {
@@ -119,7 +118,7 @@ func (p *Process) finish() {
 	}
 }
 
-// colours are what iggy-server puts around the parts of its lines.
+// colours matches the terminal escape sequences in the output of iggy-server.
 var colours = regexp.MustCompile(`\x1b\[[0-9;]*m`)
 
 // tail returns the last maxOutput bytes of a file, without colours.
@@ -131,11 +130,10 @@ func tail(name string) []byte {
 	return colours.ReplaceAll(all[max(0, len(all)-maxOutput):], nil)
 }
 
-// Data is the directory of the server's data, which may be looked at and changed
-// while the server does not run.
+// Data returns the server's data directory. A test may read and change it while the server is not running.
 func (p *Process) Data() string { return p.data }
 
-// Pid is the server's process id, and 0 while it does not run.
+// Pid returns the server's process ID, or 0 while it is not running.
 func (p *Process) Pid() int {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -145,8 +143,8 @@ func (p *Process) Pid() int {
 	return p.run.process.Pid
 }
 
-// Kill fails the test if the server has ended by itself, unless its disk is full. The 0.9 prerelease
-// panics then, after which it usually hangs, and sometimes dies.
+// Kill implements Server. It fails the test if the server has already exited, unless its disk is full: the 0.9
+// prerelease panics on a full disk, and then usually hangs, but sometimes exits.
 func (p *Process) Kill() {
 	p.t.Helper()
 	_, err := os.Stat(p.filler())

@@ -8,9 +8,9 @@ import (
 	"time"
 )
 
-// CatchUpTime is how long a real cluster must be idle for a node that has rejoined to repair its
-// partitions, which no request shows. A node of the prerelease does not count for the quorum until
-// then, and the loss of another node stops the partition for good.
+// CatchUpTime is how long a real cluster must be idle, so that a node that has rejoined can repair its partitions. No
+// request shows when the repair is complete. Until then, a node of the prerelease does not count for the quorum, and
+// the loss of another node stops the partition permanently.
 const CatchUpTime = 4 * time.Second
 
 // Recovers runs a subtest that waits until a cluster has a leader and all its nodes accept logins,
@@ -55,7 +55,8 @@ func recovers(t *testing.T, c Cluster, name string, done func(leaders int, refus
 	return recovered
 }
 
-// skipIfExited is for a restarted node of the prerelease, which can reject its own metadata log as corrupt.
+// skipIfExited skips the test if a node has exited because of a known bug of the prerelease: after a restart, it can
+// reject its own metadata log as corrupt.
 func (r roster) skipIfExited(t *testing.T) {
 	for i, n := range r.nodes {
 		p := n.(*realNode).process

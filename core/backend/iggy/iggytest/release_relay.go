@@ -24,7 +24,7 @@ type ReleaseRelay struct {
 	// WithholdOffsets confirms sends without an offset, as the release does for a duplicate.
 	WithholdOffsets atomic.Bool
 
-	// mu is held during an exchange, so that no poll sees a send before its jump is known.
+	// mu is held during each exchange, so that no poll sees a send before the relay has recorded the gap before it.
 	mu    sync.Mutex
 	jumps offsetJumps
 }
@@ -103,6 +103,7 @@ const (
 	partitionCurrentAt, partitionLength = 16, 40
 )
 
+// exchange forwards a request to the prerelease, and translates the topic options and offsets in both directions.
 func (r *ReleaseRelay) exchange(server *vsrtest.Conn, request vsrtest.Request) (vsrtest.Reply, error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -8,10 +8,11 @@ const skippedOffsets = 1 << 16
 // offsetJumps holds the logs that a ReleaseRelay has seen sends to.
 type offsetJumps map[logName]*jumps
 
-// jumps translates between the offsets that the server stores and those that clients see.
-// A nil *jumps changes none.
+// jumps translates between the offsets that the server stores for one log, and those that clients see. For example,
+// if the first send after a crash is stored at offset 10, clients see the offsets 0 to 9 unchanged, and the later
+// ones increased by skippedOffsets. A nil *jumps changes no offset.
 type jumps struct {
-	crashed bool
+	crashed bool // the server was killed since the last send, so a gap precedes the next
 	// before holds the stored offsets that a gap precedes, in ascending order.
 	before []uint64
 }

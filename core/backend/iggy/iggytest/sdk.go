@@ -58,7 +58,8 @@ func bridge(ctx context.Context, client net.Conn, address string, o options) {
 	_ = vsrtest.Bridge(client, o.version.newConn(server), o.topicOptions())
 }
 
-// topicOptions replaces the settings that server 0.8 has in its configuration.
+// topicOptions returns the options that give a topic of a later server the storage settings which server 0.8 has in
+// its configuration.
 func (o options) topicOptions() vsrtest.Options {
 	options := vsrtest.Options{}
 	if !o.lossy {

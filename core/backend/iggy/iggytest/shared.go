@@ -23,17 +23,15 @@ type sharedServer struct {
 	err     error // of its start
 }
 
-// Common is a real server that the tests of a package share: each uses streams of
-// its own.
+// Common is a real server that the tests of a package share. Each test uses its own streams.
 type Common struct {
 	t       testing.TB
 	process *process
 	token   string
 }
 
-// Shared returns the server that all tests of a package share, or skips the test
-// where there is none. It leaves data in the page cache. The package's TestMain
-// must call Main, which ends the server.
+// Shared returns the server that all tests of a package share, or skips the test if there is no binary. The server
+// runs with NoFsync. The package's TestMain must call Main, which stops the server.
 func Shared(t testing.TB) *Common {
 	t.Helper()
 	return SharedAt(t, DefaultVersion())
@@ -79,16 +77,14 @@ func (c *Common) Stream() string { return UniqueStream(c.t) }
 
 var streams atomic.Int64
 
-// UniqueStream returns a name for a stream that tells the test and that nothing
-// else in this test binary has.
+// UniqueStream returns a stream name that contains the test's name, and is unique within the test binary.
 func UniqueStream(t testing.TB) string {
 	name := strings.NewReplacer("/", "-", " ", "-").Replace(t.Name())
-	const longest = 200 // of 255 that Iggy takes
+	const longest = 200 // Iggy accepts 255 bytes
 	return fmt.Sprintf("%s-%d", name[:min(len(name), longest)], streams.Add(1))
 }
 
-// Main is what TestMain calls: it runs the tests, ends the shared server and
-// fails when goroutines are left.
+// Main runs the tests, stops the shared servers, and fails if goroutines have leaked. Call it from TestMain:
 //
 //	func TestMain(m *testing.M) { iggytest.Main(m) }
 func Main(m *testing.M, opts ...goleak.Option) { goleak.VerifyTestMain(thenStop{m}, opts...) }

@@ -7,8 +7,8 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/iggytest/standintest"
 )
 
-// Standin is the stand-in, under a test's control. What it can suffer beyond what
-// a real server can is in standintest: Inject, Lose, Expire, Unreadable.
+// Standin is a fake server that a test controls. The embedded server offers faults that a real one cannot be made to
+// have, such as Inject, Lose, Expire and Unreadable.
 type Standin struct {
 	t       testing.TB
 	options *options
@@ -17,7 +17,7 @@ type Standin struct {
 
 var _ Server = (*Standin)(nil)
 
-// StandIn starts the stand-in without any data.
+// StandIn starts a fake server without any data.
 func StandIn(t testing.TB, opts ...Option) *Standin {
 	t.Helper()
 	o := collect(opts)
@@ -54,7 +54,7 @@ func StandIn(t testing.TB, opts ...Option) *Standin {
 
 func (s *Standin) settings() options { return *s.options }
 
-// Start starts it again.
+// Start implements [Server].
 func (s *Standin) Start() {
 	s.t.Helper()
 	s.must(s.Server.Start())
@@ -80,9 +80,8 @@ func (s *Standin) must(err error) {
 // Start starts a server for a test.
 type Start func(t testing.TB, opts ...Option) Server
 
-// Each runs a test twice: with the stand-in, as subtest "stand-in", and with the
-// real server, as subtest "server", which is skipped where there is none.
-// Both have the DefaultVersion.
+// Each runs a test twice: with the fake as the subtest "stand-in", and with the real server as the subtest "server".
+// The latter is skipped if there is no binary. Both servers have the DefaultVersion.
 func Each(t *testing.T, test func(t *testing.T, start Start)) {
 	t.Helper()
 	each(t, DefaultVersion(), test)

@@ -16,13 +16,12 @@ const (
 	pausePoll    = time.Millisecond
 )
 
-// endWithParent has the kernel end a program together with the thread that
-// started it.
+// endWithParent makes the kernel kill a program when the thread that started it ends.
 func endWithParent() *syscall.SysProcAttr {
 	return &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
 }
 
-// terminate asks for an orderly end, also of a server that is paused.
+// terminate asks the server to shut down gracefully, and resumes it in case it is paused.
 func terminate(p *os.Process) error {
 	if err := p.Signal(syscall.SIGTERM); err != nil {
 		return err
@@ -45,9 +44,8 @@ func pause(p *os.Process) error {
 	return fmt.Errorf("iggytest: process %d does not stop", p.Pid)
 }
 
-// stopped says whether all threads of a process are in state T. A thread that
-// waits in the kernel and has yet to see the signal runs nothing of its own, but
-// then it is not yet stopped either.
+// stopped reports whether all threads of a process are in state T (stopped). A thread that waits in the kernel and
+// has not yet seen the signal does not count as stopped.
 func stopped(pid int) bool {
 	stats, err := filepath.Glob(filepath.Join("/proc", strconv.Itoa(pid), "task", "*", "stat"))
 	if err != nil || len(stats) == 0 {

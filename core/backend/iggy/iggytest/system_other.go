@@ -8,7 +8,7 @@ import (
 	"syscall"
 )
 
-// Iggy runs on Linux alone; elsewhere there is none to be found.
+// Iggy runs only on Linux. On other systems, find returns no binary, so tests skip the real server.
 var errNotLinux = errors.New("iggytest: iggy-server runs on Linux only")
 
 func endWithParent() *syscall.SysProcAttr { return nil }

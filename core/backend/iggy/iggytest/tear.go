@@ -48,8 +48,7 @@ func sendTorn(conn *wiretest.Conn, stream, topic string, partition uint32) error
 	return err
 }
 
-// partitionDir is the directory of a partition, which has the numbers of stream
-// and topic in its name.
+// partitionDir returns the directory of a partition. The path contains the IDs of the stream and the topic.
 func (p *process) partitionDir(conn *wiretest.Conn, stream, topic string, partition uint32) (string, error) {
 	streamID, err := number(conn, wiretest.GetStream, wiretest.Name(nil, stream))
 	if err != nil {
@@ -63,7 +62,7 @@ func (p *process) partitionDir(conn *wiretest.Conn, stream, topic string, partit
 		"partitions", fmt.Sprint(partition)), nil
 }
 
-// number is the id with which the reply to GetStream or GetTopic begins.
+// number sends GetStream or GetTopic, and returns the ID with which the response begins.
 func number(conn *wiretest.Conn, code uint32, body []byte) (uint32, error) {
 	status, reply, err := conn.Call(code, body)
 	if err != nil {
@@ -75,7 +74,7 @@ func number(conn *wiretest.Conn, code uint32, body []byte) (uint32, error) {
 	return binary.LittleEndian.Uint32(reply), nil
 }
 
-// cutIndex takes the last entry from the index of the last segment.
+// cutIndex removes the last entry from the index of the last segment.
 func cutIndex(dir string) error {
 	indexes, err := filepath.Glob(filepath.Join(dir, "*.index"))
 	if err != nil {

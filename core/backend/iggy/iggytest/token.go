@@ -13,10 +13,9 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/iggytest/wiretest"
 )
 
-// Token returns a personal access token of the root user of a server or a Cluster. A real
-// server stalls while it hashes a password, which takes seconds on a busy machine and causes
-// elections in a cluster. A gateway authenticates each of its connections, and a token needs
-// no such hash.
+// Token returns a personal access token of the root user of a server or a Cluster. Tests use it to avoid password
+// logins. A gateway authenticates each of its connections, and a real server stalls while it hashes a password. On a
+// busy machine, that takes seconds, and causes elections in a cluster.
 func Token(t testing.TB, target Addressed) (token string) {
 	t.Helper()
 	create := func(address string, timeout time.Duration) (err error) {

@@ -11,18 +11,18 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/iggytest/internal/vsrtest"
 )
 
-// anyNode is the node of a connection to the server's own address. It is the leader and
-// every primary, and never lags.
+// anyNode is the node index of a connection to the server's own address, instead of to a node of a cluster. It acts
+// as the leader and as every primary, and never lags.
 const anyNode = -1
 
 // Node is the state of one node in a cluster of server 0.10.
 type Node struct {
 	Address string
-	// Connected means that it runs and reaches the others. Otherwise LeftAt is when it last
-	// did, and Replaceable means that they have noticed.
+	// Connected means that the node runs and reaches the others. Otherwise LeftAt is when it was last connected, and
+	// Replaceable means that the others have noticed its absence, and may elect a successor.
 	Connected, Replaceable bool
 	LeftAt                 time.Time
-	// Leads means that it takes itself for the metadata leader.
+	// Leads means that the node considers itself the metadata leader.
 	Leads bool
 	// Horizon is the time up to which it has applied what other nodes committed.
 	Horizon time.Time
@@ -40,7 +40,7 @@ type cluster struct {
 	// list returns the nodes. It is nil on a single server.
 	list func() []Node
 	log  metadataLog
-	// placed counts the partitions that have got members, and so spreads their primaries.
+	// placed counts the partitions that place has assigned to nodes. It spreads their primaries over the nodes.
 	placed int
 }
 
@@ -70,7 +70,7 @@ func connected(nodes []Node, members []int) []int {
 	return slices.DeleteFunc(slices.Clone(members), func(i int) bool { return !nodes[i].Connected })
 }
 
-// hasQuorum is right for up to three members, where every quorum is a majority.
+// hasQuorum reports whether a majority of the members is connected. That is Iggy's rule for up to three members.
 func hasQuorum(nodes []Node, members []int) bool {
 	return len(connected(nodes, members)) > len(members)/2
 }
@@ -89,13 +89,13 @@ func (cl *cluster) reachesLeader(c *conn) bool {
 
 // metadataLog records when each metadata write was committed, and how far nodes have come.
 type metadataLog struct {
-	times   []time.Time // the write at position n is times[n-1]
-	applied map[int]uint64
+	times   []time.Time    // the write at position n is times[n-1]
+	applied map[int]uint64 // each node's position
 }
 
 func (l *metadataLog) end() uint64 { return uint64(len(l.times)) }
 
-// commit returns the position of a new write, which a node knows at once.
+// commit appends a write, and returns its position. The committing node has applied it at once.
 func (l *metadataLog) commit(node int) uint64 {
 	l.times = append(l.times, time.Now())
 	return l.advance(node, l.end())
@@ -109,8 +109,8 @@ func (l *metadataLog) advance(node int, to uint64) uint64 {
 	return l.applied[node]
 }
 
-// catchUp sets the metadata that a request sees, and reports whether that includes the
-// position which the request demands.
+// catchUp sets c.applied, the position in the metadata log that the current request sees. It reports whether that
+// reaches the position which the request demands. A connected node catches up on demand.
 func (cl *cluster) catchUp(c *conn, position uint64) bool {
 	c.applied = cl.log.end()
 	if c.node != anyNode {
@@ -127,7 +127,8 @@ func (cl *cluster) catchUp(c *conn, position uint64) bool {
 // misses reports whether a connection's node has not yet applied the creation of a topic.
 func (c *conn) misses(t *topic) bool { return t.createdOp > c.applied }
 
-// group is the replicas of a partition. The primary of view v is member v modulo their number.
+// group is the nodes that store a partition. Each election begins a new "view". The primary of view v is members[v %
+// len(members)].
 type group struct {
 	members []int
 	// views holds the time at which each view began.
@@ -151,7 +152,8 @@ func (cl *cluster) place(t *topic, factor int) {
 
 func (g *group) primary() int { return g.members[(len(g.views)-1)%len(g.members)] }
 
-// move starts views until another connected member that suits is the primary.
+// move changes the primary to the next connected member for which suits is true, by beginning as many views as that
+// takes. It does nothing if there is no such member, or no quorum.
 func (g *group) move(nodes []Node, suits func(node int) bool) {
 	old := g.primary()
 	eligible := func(node int) bool { return node != old && nodes[node].Connected && suits(node) }
@@ -164,7 +166,8 @@ func (g *group) move(nodes []Node, suits func(node int) bool) {
 
 func anyMember(int) bool { return true }
 
-// seenBy holds an election that is due, and returns the view and primary that a node knows.
+// seenBy returns the view and the primary that a node knows. A disconnected node knows only the views from before it
+// left. If the primary is due to be replaced, seenBy first holds the election.
 func (g *group) seenBy(nodes []Node, node int) (view, primary int) {
 	if nodes[g.primary()].Replaceable {
 		g.move(nodes, anyMember)
@@ -195,7 +198,7 @@ func (cl *cluster) movePrimaries(suits func(node int) bool) {
 	cl.changes.notify()
 }
 
-// getRoute answers from the node's copy of the partition, so a node without one refuses.
+// getRoute returns a partition's primary and incarnation. Only a node that stores the partition knows them.
 func (cl *cluster) getRoute(c *conn, body *reader) (uint32, []byte) {
 	_, t, p, status := cl.disk.findPartition(c, body.identifier(), body.identifier(), body.u32())
 	if status != 0 {
@@ -214,7 +217,8 @@ func (cl *cluster) getRoute(c *conn, body *reader) (uint32, []byte) {
 	return 0, w
 }
 
-// getClusterMetadata010 lists the nodes backwards, because a position is not a replica id.
+// getClusterMetadata010 lists the nodes in reverse order, so that a client cannot take a node's position in the list
+// for its replica ID.
 func (cl *cluster) getClusterMetadata010(c *conn, _ *reader) (uint32, []byte) {
 	const leader, follower, healthy = 0, 1, 0
 	nodes, name := cl.nodes(), "iggy-cluster"
@@ -246,7 +250,7 @@ func (cl *cluster) getClusterMetadata010(c *conn, _ *reader) (uint32, []byte) {
 
 // getClusterMetadata describes a cluster of one node, its leader.
 func (cl *cluster) getClusterMetadata(*conn, *reader) (uint32, []byte) {
-	// What the server would listen on if it spoke more than TCP.
+	// These are the ports of the other transports, which the fake does not serve.
 	const quic, http, websocket = 8080, 3000, 8092
 	const leader, healthy = 0, 0
 	at := netip.MustParseAddrPort(cl.address)

@@ -12,11 +12,10 @@ import (
 )
 
 const (
-	// maxControlPayload is the largest body of a request that is no send.
+	// maxControlPayload is the largest body of any request other than a send.
 	maxControlPayload = 10 << 20
 	noUser            = ^uint32(0)
-	// firstRead is the most memory that is taken before a request has come, in
-	// bytes.
+	// firstRead limits the memory that is allocated for a request before its bytes have arrived.
 	firstRead = 1 << 20
 )
 
@@ -30,23 +29,24 @@ type conn struct {
 	conn09
 	conn010
 
-	writing sync.Mutex
-	busy    bool // a request is being worked on
-	// dismissed means that the client was told that it is disconnected. It takes that for the
-	// response to its next request, which therefore must not be executed.
+	writing sync.Mutex // guards busy and dismissed
+	busy    bool       // a request is being worked on
+	// dismissed means that a graceful shutdown has sent the client the error "disconnected". The client mistakes that
+	// for the response to its next request, so that request must not be executed.
 	dismissed bool
 }
 
-// request is one that has been read.
+// request is a request that has been read from a connection.
 type request struct {
 	code   uint32
 	body   []byte
-	status uint32           // what it is refused with, when it could not be read
-	send   *send            // of a send
+	status uint32           // not 0 if the request is to be refused, as when it is malformed
+	send   *send            // nil unless the request is a send
 	frame  *vsrtest.Request // nil with server 0.8
 	polls  *polls           // of a poll or a fetch of server 0.10
 }
 
+// run serves the connection's requests until it ends.
 func (c *conn) run() {
 	if !c.server.join(c) {
 		return
@@ -68,6 +68,7 @@ func (c *conn) run() {
 	}
 }
 
+// work records whether a request is in progress. It returns false if the client has been dismissed.
 func (c *conn) work(busy bool) (allowed bool) {
 	c.writing.Lock()
 	defer c.writing.Unlock()
@@ -81,8 +82,8 @@ func (c *conn) working() bool {
 	return c.busy
 }
 
-// read reads one request. Where Iggy refuses a request before it has read all
-// of it, so does this: what is left is then taken for the next request.
+// read reads one request. Like Iggy 0.8, it refuses some requests before it has read them completely, and then parses
+// the remaining bytes as the next request.
 func (c *conn) read() (*request, error) {
 	if c.server.options.Build.is09() {
 		return c.read09()
@@ -105,7 +106,7 @@ func (c *conn) read() (*request, error) {
 	return r, err
 }
 
-// bytes reads n bytes, and takes memory as they come.
+// bytes reads n bytes. Beyond firstRead, it allocates memory only as they arrive.
 func (c *conn) bytes(n int64) ([]byte, error) {
 	var b bytes.Buffer
 	b.Grow(int(min(n, firstRead)) + bytes.MinRead)
@@ -115,7 +116,7 @@ func (c *conn) bytes(n int64) ([]byte, error) {
 	return b.Bytes(), nil
 }
 
-// answer executes a request and replies; false when the connection ends.
+// answer executes a request and responds, with any injected fault. It returns false if the connection has to end.
 func (c *conn) answer(r *request) bool {
 	if !c.server.awake(c.life) {
 		return false
@@ -164,7 +165,7 @@ func (s *Server) respond(c *conn, r *request, hit *Injected) []byte {
 	return frame(status, reply)
 }
 
-// frame is the bytes of a reply.
+// frame encodes a response of server 0.8.
 func frame(status uint32, body []byte) []byte {
 	w := make(writer, 0, 8+len(body))
 	w.u32(status)

@@ -7,7 +7,7 @@ import (
 	"slices"
 )
 
-// change does something to a partition, whether the server runs or not.
+// change calls do with a partition, under the lock. The server need not be running.
 func (d *disk) change(streamName, topicName string, id uint32, do func(*partition)) error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -29,18 +29,18 @@ func (d *disk) Lose(streamName, topicName string, id uint32, n int) error {
 	return d.change(streamName, topicName, id, func(p *partition) { p.lose(n) })
 }
 
-// Expire drops all messages of a partition below an offset, as retention does.
-// When none is left, a restart has the server count from 0 again.
+// Expire drops all messages of a partition below an offset, as retention does. If none is left, server 0.8 counts
+// offsets from 0 again after a restart.
 func (d *disk) Expire(streamName, topicName string, id uint32, first uint64) error {
 	return d.change(streamName, topicName, id, func(p *partition) { p.expire(first) })
 }
 
-// Tear does to a partition what a kill between the writes of a message and of
-// its index does: the message that is sent next gets the offset of one that is in
-// the log already, and polls whose range touches that offset are refused. Where the
-// torn message is the first of a segment it keeps its offset, and the server finds
-// each message of the segment under the offset before its own: it refuses what begins
-// behind the torn one, and shows the rest together with it.
+// Tear simulates a kill between the write of a message and that of its index entry. The next message gets the same
+// offset as the torn one, and polls whose range includes that offset are refused.
+//
+// If the torn message is the first of a segment, it keeps its offset, and each index entry of that segment is off by
+// one. The server then refuses polls that begin after the torn message. Polls that begin at or before it return it
+// together with the later messages.
 func (d *disk) Tear(streamName, topicName string, id uint32) error {
 	return d.change(streamName, topicName, id, func(p *partition) {
 		torn := make([]byte, headerSize, headerSize+4)
@@ -51,8 +51,7 @@ func (d *disk) Tear(streamName, topicName string, id uint32) error {
 	})
 }
 
-// Unreadable makes one offset unreadable: polls whose range touches it are
-// refused with a status, 4100 or 4027 as a rule.
+// Unreadable makes the server refuse the polls whose range includes an offset. status is usually 4100 or 4027.
 func (d *disk) Unreadable(streamName, topicName string, id uint32, offset uint64, status uint32) error {
 	return d.change(streamName, topicName, id, func(p *partition) { p.torn[offset] = tear{status: status} })
 }

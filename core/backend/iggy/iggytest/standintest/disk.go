@@ -18,10 +18,10 @@ type disk struct {
 	streams slab[stream]
 	files   files
 	full    bool
-	spared  string        // the stream for which it is never full
+	spared  string        // a stream whose sends succeed even on a full disk
 	skew    time.Duration // of the clock that stamps messages
-	synced  time.Time     // by that clock; a power failure spares the messages from before
-	// size is that of a limited disk, and room what the server's files may take of it.
+	synced  time.Time     // when all data was last synced, by that clock; a power failure spares earlier messages
+	// size is the size of the disk after LimitDisk, or 0. room is how much of it the server's files may use.
 	size, room uint64
 }
 
@@ -53,7 +53,7 @@ type failedWrites struct {
 
 // write executes a send on a disk that may be full, and returns its status.
 func (p *partition) write(messages [][]byte, now, segmentSize uint64, full bool) uint32 {
-	free, size := -p.last().bytes%pageSize, uint64(0)
+	free, size := -p.last().bytes%pageSize, uint64(0) // the unused bytes of the segment's last page
 	for _, m := range messages {
 		size += uint64(len(m))
 	}
@@ -100,8 +100,8 @@ func (p *partition) inFlight() [][]byte {
 	return p.failed.inFlight
 }
 
-// forgetFailedWrites does what a start does: unsaved messages are gone, and the bytes
-// that were written of them stay in the segment as a torn write.
+// forgetFailedWrites applies a restart to the failed sends. Their messages are gone, and any bytes that were written
+// stay in the segment as a torn write.
 func (p *partition) forgetFailedWrites() {
 	f := p.failed
 	if f == nil {
@@ -114,8 +114,9 @@ func (p *partition) forgetFailedWrites() {
 	}
 }
 
-// checkPartial returns the status of a poll that finds a partly written message before
-// the given ones. Iggy checks only whole messages, and returns the rest as it is.
+// checkPartial returns the status of a poll that reads the bytes of a partly written send, followed by the given
+// messages. Iggy splits those bytes by the lengths in their headers. A message that spans both parts fails its
+// checksum. One that reaches beyond all the bytes is returned unchecked.
 func checkPartial(partial []byte, messages [][]byte) uint32 {
 	read := slices.Concat(partial, slices.Concat(messages...))
 	for len(read) >= headerSize {

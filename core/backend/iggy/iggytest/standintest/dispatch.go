@@ -5,15 +5,15 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/iggytest/wiretest"
 )
 
-// handler answers one code. The server's mu is held. body.failed is what the
-// request is refused with, once all of it has been read.
+// handler serves the requests with one command code. The server's mu is held. If the handler leaves reader.failed
+// set, the request is refused with that status, whatever the handler returns.
 type handler struct {
-	// anonymous says that it needs no login.
+	// anonymous is true if the request needs no login.
 	anonymous bool
 	answer    func(*conn, *reader) (status uint32, reply []byte)
 }
 
-// handlers08 are the codes that the stand-in knows, but for sends.
+// handlers08 returns the handlers of server 0.8, by command code. Sends have no handler.
 func (s *Server) handlers08() map[uint32]handler {
 	return map[uint32]handler{
 		wiretest.Ping:               {true, func(*conn, *reader) (uint32, []byte) { return 0, nil }},
@@ -66,7 +66,7 @@ func (s *Server) execute(c *conn, r *request) (status uint32, reply []byte) {
 	}
 	body := &reader{rest: r.body}
 	if !h.anonymous && c.user == noUser {
-		// Iggy takes the request apart first and refuses with what is wrong there.
+		// The real server parses the body first, so it would refuse a malformed request with a different status.
 		return errUnauthenticated, nil
 	}
 	status, reply = h.answer(c, body)
@@ -76,8 +76,8 @@ func (s *Server) execute(c *conn, r *request) (status uint32, reply []byte) {
 	return status, reply
 }
 
-// target returns the names of the stream and the topic that a request is for,
-// where it has them.
+// target returns the names of the stream and the topic that a request is for. A name is empty if the request has
+// none.
 func (r *request) target() (stream, topic string) {
 	streamID, topicID := r.identifiers()
 	return streamID.name, topicID.name

@@ -1,13 +1,20 @@
-// Package standintest is an Iggy server inside the test process: it speaks
-// enough of the TCP protocol for the gateway's backend, answers as Iggy 0.8, 0.9 or
-// 0.10 does (Options.Build), and makes mistakes on demand.
+// Package standintest is a fake Iggy server that runs inside the test process. It speaks enough of the TCP protocol
+// for the gateway's backend, responds as Iggy 0.8, 0.9 or 0.10 does (Options.Build), and has faults on demand.
 //
 // This package is for the tests of the Iggy backend. Other tests start it through package iggytest.
 //
-// The state is in memory and survives Kill and Start, as that of a server does
-// that saves every message. What a server can lose or break is set up with the
-// methods of Server (Lose, Tear, Expire), and what can happen to a connection
-// with Inject.
+// The state is in memory. It survives Kill and Start, like that of a server that saves every message. Methods of
+// Server such as Lose, Tear and Expire lose or damage data, and Inject causes failures of requests and connections.
+//
+// # Terms
+//
+// A request's handler returns a "status", which is an Iggy error code or 0. A "life" is one run of the server, from
+// Start to Stop or Kill. A "torn" message is in a segment file, but has no index entry. With server 0.10, each
+// metadata write has a position in the metadata log, its "op", and a node sees only the writes up to the position
+// that it has "applied". A "receipt" is the stored response to a write, which a repetition of the request gets again.
+//
+// Files and names with 09 or 010 hold what those servers add or change. The fake of 0.10 builds on that of 0.9, and
+// that one on the fake of 0.8.
 //
 // # Server behavior that the fake reproduces
 //
@@ -48,8 +55,8 @@
 //     send always return nothing; Iggy rejects them once the segment has grown.
 //   - With server 0.8, message checksums are 0. The gateway does not read them.
 //   - Before server 0.10, permissions are enforced only for reading and changing users.
-//   - Before server 0.10, there are no consumer groups, and consumer offsets are stored only by polls with
-//     auto-commit.
+//   - Before server 0.10, there are no consumer groups. With server 0.8, consumer offsets are stored only by
+//     polls with auto-commit.
 //   - With server 0.8, every partition reports one segment. Nothing expires automatically.
 //   - Server 0.9 deletes segments and purges topics after it has responded, and the fake before.
 //   - A malformed unauthenticated request is rejected as unauthenticated. Iggy rejects it as malformed.

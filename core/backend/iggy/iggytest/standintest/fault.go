@@ -141,7 +141,7 @@ type faults struct {
 	all []*Injected
 }
 
-// strike returns the fault that hits a request, and nil when none does.
+// strike returns the fault that affects a request, or nil.
 func (f *faults) strike(r *request) *Injected {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -153,6 +153,7 @@ func (f *faults) strike(r *request) *Injected {
 	return nil
 }
 
+// hit counts a request if it matches the fault, and reports whether the fault affects it.
 func (i *Injected) hit(r *request) bool {
 	if i.released || i.fault.Times == 0 || !i.fault.fits(r) {
 		return false

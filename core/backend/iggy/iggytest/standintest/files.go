@@ -5,21 +5,23 @@ import (
 	"slices"
 )
 
-// Server 0.9 removes the directory of a deleted partition after it has responded, or before it builds
-// another partition there. It forgets that when it stops, and the next partition with the same ids moves
-// in with the files. At the next start, its segments do not fit together, and are all set aside.
-// A purge is completed after a restart.
+// This file imitates how server 0.9 can leave the files of deleted partitions behind. That server removes a deleted
+// partition's directory only after it has responded, or before it builds another partition there. If it stops first,
+// it forgets the removal. The next partition with the same IDs then uses the directory, with the old files in it. At
+// the following start, the old and new segments do not fit together, and the server quarantines them all. A purge, in
+// contrast, is completed after a restart.
 
-// directory is the place of a partition's files.
+// directory identifies a partition's directory, by IDs.
 type directory struct{ stream, topic, partition uint32 }
 
-// files are those that belong to no partition's log.
+// files tracks the files on the disk that belong to no partition's log.
 type files struct {
-	stalled bool
-	// doomed are the deleted partitions that this life has yet to remove, and orphans those that it knows nothing of.
+	stalled bool // set by StallRemovals
+	// doomed has the deleted partitions whose files the running server has yet to remove. A restart turns them into
+	// orphans, which the server has forgotten.
 	doomed, orphans map[directory]*partition
-	purges          []*topic // that are not executed yet
-	quarantined     [][]byte // messages
+	purges          []*topic // topics whose purge has not been executed yet
+	quarantined     [][]byte // the messages of quarantined segments
 	// position is that of the metadata log, which survives a restart. Only logins and changes of partitions count here.
 	position uint64
 }
@@ -30,8 +32,8 @@ func (f *files) nextSession() uint64 {
 	return f.position
 }
 
-// StallRemovals keeps server 0.9 from removing the files of what is deleted or purged from now on, until
-// it ends. That is a very slow version of what it always does.
+// StallRemovals keeps server 0.9 from removing the files of whatever is deleted or purged from now on, until the
+// server stops. It widens the short delay that a real server always has.
 func (d *disk) StallRemovals() {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -47,7 +49,7 @@ func (d *disk) ShrinkSegments(stream string) {
 	}
 }
 
-// vacate is called for the partitions of a topic from an index on, before they are deleted.
+// vacate records that the partitions of a topic from the index from on are about to be deleted.
 func (d *disk) vacate(st *stream, t *topic, from int) {
 	d.files.position++
 	for i := from; i < len(t.partitions) && d.files.stalled; i++ {
@@ -58,7 +60,8 @@ func (d *disk) vacate(st *stream, t *topic, from int) {
 	}
 }
 
-// occupy is called for new partitions. They overwrite only the segment that begins at offset 0.
+// occupy moves the new partitions of a topic, from the index from on, into their directories. A partition inherits
+// the files of an orphan, except for a segment that begins at offset 0, which it overwrites.
 func (d *disk) occupy(st *stream, t *topic, from int) {
 	d.files.position += 2 // the stream counts too
 	for i := from; i < len(t.partitions); i++ {
@@ -85,7 +88,7 @@ func (d *disk) purge(t *topic) {
 	}
 }
 
-// reopen does to the files what a start does.
+// reopen applies a start of the server to the files. It quarantines the logs that have inherited segments.
 func (d *disk) reopen() {
 	f := &d.files
 	for at, p := range f.doomed {
@@ -128,7 +131,7 @@ func (d *disk) messagesInFiles(yield func([]byte) bool) {
 	}
 }
 
-// Contains reports whether any file has a text.
+// Contains reports whether any message on the disk contains the text, including those in leftover files.
 func (d *disk) Contains(text string) bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -149,8 +152,8 @@ func (d *disk) used() (size uint64) {
 	return size
 }
 
-// LimitDisk gives server 0.9 a disk of a size, of which other files leave so many bytes free. A send that does
-// not fit fills it, as FillDisk does. FreeDisk undoes both.
+// LimitDisk gives server 0.9 a disk of size bytes, of which free bytes are still available. A send that does not fit
+// fills the disk, as FillDisk does. FreeDisk undoes both.
 func (d *disk) LimitDisk(size, free uint64) {
 	d.mu.Lock()
 	defer d.mu.Unlock()

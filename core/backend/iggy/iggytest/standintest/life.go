@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// life is what runs between a Start and the end.
+// life is one run of the server, from Start to Stop or Kill. It owns the listener and the connections.
 type life struct {
 	server   *Server
 	listener net.Listener
@@ -35,8 +35,8 @@ func (l *life) accept() {
 	}
 }
 
-// serve runs a connection; false when the life is over. A paused server takes
-// no notice of a new connection.
+// serve starts the goroutine of a connection, or returns false if the life is over. A paused server does not list or
+// read the connection until it resumes.
 func (l *life) serve(c *conn) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -70,7 +70,7 @@ func (l *life) all() []*conn {
 	return all
 }
 
-// end cuts everything and waits for it.
+// end closes the listener and all connections, and waits for their goroutines.
 func (l *life) end() {
 	l.mu.Lock()
 	l.over = true
@@ -83,12 +83,11 @@ func (l *life) end() {
 	l.wg.Wait()
 }
 
-// farewell is how long a client may take to read that it is disconnected, and how long
-// that waits for the end of a request.
+// farewell limits two waits in disconnect: for the requests in progress, and for the write to each client.
 const farewell = 100 * time.Millisecond
 
-// disconnect tells every client that waits for nothing that it is disconnected. One
-// that has its answer does, though its connection may not have noticed yet.
+// disconnect sends the error "disconnected" to every idle client, as server 0.8 does at a graceful shutdown. A client
+// may already have its response while its connection still counts as busy, so disconnect waits briefly for busy ones.
 func (l *life) disconnect() {
 	by := time.Now().Add(farewell)
 	for _, c := range l.all() {
@@ -115,7 +114,7 @@ func (s *Server) Serve(socket net.Conn, node int) {
 	}
 }
 
-// join lists a new connection among the clients; false when the server ended.
+// join adds a new connection to the list of clients. It returns false if the server has stopped.
 func (s *Server) join(c *conn) bool {
 	if !s.lock(c.life) {
 		return false
@@ -127,7 +126,7 @@ func (s *Server) join(c *conn) bool {
 	return true
 }
 
-// leave takes it from the list, when the server has seen to all that it asked.
+// leave removes a connection from that list, after the server has finished with all its requests.
 func (s *Server) leave(c *conn) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -12,12 +12,12 @@ import (
 
 const (
 	rootUser = 0
-	// The lengths that Iggy takes.
+	// The lengths of credentials that Iggy accepts.
 	minUsername, maxUsername = 3, 50
 	minPassword, maxPassword = 3, 100
 )
 
-// hashing is the server's one thread, which serves nothing else while it hashes a password.
+// hashing imitates a server with one thread, which serves nothing else while it hashes a password.
 type hashing struct {
 	mu       sync.Mutex
 	duration time.Duration
@@ -76,6 +76,7 @@ func (a *accounts) login(c *conn, body *reader) (uint32, []byte) {
 	}
 }
 
+// welcome completes a successful login.
 func (a *accounts) welcome(c *conn, user uint32) (uint32, []byte) {
 	c.user = user
 	var w writer
@@ -161,10 +162,12 @@ func (a *accounts) dropExpiredTokens() {
 	}
 }
 
-// authenticate reads a token, or a username and a password. It returns the user or the
-// reason for an eviction.
+// authenticate reads the credentials in a login of server 0.9 or 0.10. It returns the user, or the reason for an
+// eviction.
 func (a *accounts) authenticate(body *reader) (u *user, reason uint8) {
 	first := body.string8()
+	// A login has a token, or a username and a password, and ends with a u32 of 0. So if only that u32 remains, first
+	// is a token.
 	if len(body.rest) == 4 && binary.LittleEndian.Uint32(body.rest) == 0 {
 		t, ok := a.tokens[first]
 		if u = a.users.get(t.user); !ok || t.expired() || u == nil {

@@ -16,7 +16,7 @@ type logs struct {
 	hang func()
 }
 
-// changes ends waiting polls. The server's mu guards it.
+// changes wakes waiting polls when something has changed. The server's mu guards it.
 type changes struct {
 	// next is closed and replaced at every write.
 	next chan struct{}
@@ -40,8 +40,7 @@ func (l *logs) append(r *send) uint32 {
 	return p.write(r.messages, l.disk.appendTime(p), l.options.SegmentSize, l.disk.full && stream.name != l.disk.spared)
 }
 
-// poll answers with the partition, CurrentOffset, the number of messages and the
-// messages.
+// poll serves a poll of server 0.8. The response has the partition, the current offset, the count and the messages.
 func (l *logs) poll(_ *conn, body *reader) (uint32, []byte) {
 	r := body.poll()
 	if body.failed != 0 {

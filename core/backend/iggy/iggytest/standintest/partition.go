@@ -2,8 +2,8 @@ package standintest
 
 import "encoding/binary"
 
-// Places in the header of a message: checksum, id, offset, timestamp, origin
-// timestamp, length of the user headers, length of the payload, reserved.
+// The header of a message has a checksum, an ID, an offset, a timestamp, an origin timestamp, the lengths of the user
+// headers and of the payload, and a reserved field. These are positions in it, and Iggy's limits.
 const (
 	headerSize        = 64
 	idAt              = 8
@@ -22,16 +22,15 @@ type partition struct {
 	first    uint64   // the offset of messages[0], or of the next message when there is none
 	messages [][]byte // as they are sent in replies
 	segments []segment
-	size     uint64 // their bytes
+	size     uint64 // the bytes of messages
 	offsets  map[consumer]uint64
 	torn     map[uint64]tear
-	// pending is a message whose send was cut short by a kill: the next one gets
-	// its offset and cannot be read.
+	// pending has the torn messages at the end of the log. The next message will follow them in the file (see
+	// untear).
 	pending [][]byte
 	next    uint64 // the offset of the next message
-	// shifted says that the server started over an empty log that had had
-	// messages: it counts from 0 again, and takes offset 0 for first, so that no
-	// message is found where it should be.
+	// shifted means that server 0.8 has restarted while all messages of this log had expired. It then assigns offsets
+	// from 0 again, while the segment still starts at first. So polls by offset do not find the new messages.
 	shifted bool
 	failed  *failedWrites // nil unless a send has failed since the start
 	// misplaceNext says that the index ends with wrong entries, which makes the next
@@ -46,9 +45,9 @@ type consumer struct {
 	id   identifier
 }
 
-// tear is an offset that cannot be read, and the bytes that a poll by timestamp
-// returns in front of its message. Without a status it can be read, and every poll
-// returns them.
+// tear describes damage at one offset. bytes are the torn messages that precede the offset's own message in the file.
+// If status is not 0, polls by offset fail with it, and only polls by timestamp return those bytes. Otherwise every
+// poll returns them.
 type tear struct {
 	status    uint32
 	bytes     [][]byte
@@ -60,10 +59,10 @@ func newPartition(made created) *partition {
 	return &partition{created: made, segments: make([]segment, 1), offsets: map[consumer]uint64{}, torn: map[uint64]tear{}}
 }
 
-// current is the offset of the last message; 0 also when there never was one.
+// current returns the offset of the last message, or 0 if there never was one.
 func (p *partition) current() uint64 { return max(p.next, 1) - 1 }
 
-// append takes messages that are valid and gives them offsets.
+// append adds valid messages, and gives them their offsets and the time now. id supplies any missing message IDs.
 func (p *partition) append(messages [][]byte, now uint64, id func() [16]byte) {
 	for _, m := range messages {
 		offset := p.next
@@ -124,10 +123,10 @@ func (p *partition) expire(first uint64) {
 	}
 }
 
-// restore does what a start does to a log: one that is empty, but was not
-// always, is taken for one that never had messages; and what such a log has got
-// since is misread, as the index has offsets relative to first in 32 bits, which
-// are below 0.
+// restore applies a start of server 0.8 to the log, with two faults of that server. If all messages have expired, the
+// log restarts at offset 0 (see shifted). At the start after that, the server derives the log's end from the index,
+// whose offsets are relative to first and have 32 bits. If the last offset is below first, the difference wraps
+// around, and the end jumps beyond 2^32.
 func (p *partition) restore() {
 	p.forgetFailedWrites()
 	switch {

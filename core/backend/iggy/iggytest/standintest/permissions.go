@@ -7,8 +7,8 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/iggytest/wiretest"
 )
 
-// right is something that a permission allows. The values are the positions of the global
-// permissions; manageUsers and readUsers lie between these.
+// right is the position of a global permission in a user's encoded permissions. manageUsers and readUsers, in
+// users.go, have the positions 2 and 3.
 type right = int
 
 const (
@@ -22,7 +22,7 @@ const (
 	sendMessages  right = 9
 )
 
-// includedIn holds the rights that include a right, apart from itself.
+// includedIn maps a right to the wider rights that imply it.
 var includedIn = map[right][]right{
 	readServers:  {manageServers},
 	readStreams:  {manageStreams},
@@ -32,7 +32,8 @@ var includedIn = map[right][]right{
 	sendMessages: {manageStreams, manageTopics},
 }
 
-// needs holds the rights of which a request needs one. The handlers for users check their own.
+// needs maps a command code to the rights that allow it. Any one of them is enough. The handlers of requests about
+// users do their own checks.
 var needs = map[uint32][]right{
 	wiretest.GetStats: {readServers}, wiretest.GetClients: {readServers},
 	wiretest.GetStream: {readStreams}, wiretest.GetStreams: {readStreams},

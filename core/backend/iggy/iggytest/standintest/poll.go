@@ -46,8 +46,8 @@ func (body *reader) poll() pollRequest {
 	return r
 }
 
-// poll finds the messages of a poll, and by their places the bytes that precede
-// some of them.
+// poll returns the messages for a poll of server 0.8. torn maps a position in found to the torn bytes that precede
+// that message in the response.
 func (p *partition) poll(r pollRequest) (found [][]byte, torn map[int][][]byte, status uint32) {
 	if r.count == 0 {
 		return nil, nil, 0
@@ -60,6 +60,7 @@ func (p *partition) poll(r pollRequest) (found [][]byte, torn map[int][][]byte, 
 	if from > p.current() {
 		return nil, nil, 0
 	}
+	// The messages of a failed send are served from memory, after those that are read from the disk.
 	inFlight := p.inFlight()
 	if len(inFlight) == 0 {
 		return p.read(from, r.count)
@@ -90,8 +91,8 @@ func (p *partition) start(r pollRequest) uint64 {
 	return p.first
 }
 
-// pollTime starts at a message that a binary search finds, which is not always
-// the first of its time, and reads without looking for torn offsets.
+// pollTime serves a poll by timestamp. It starts at the message that Iggy's binary search finds, which is not always
+// the first with that timestamp. Unlike a poll by offset, it does not fail at a torn write.
 func (p *partition) pollTime(at uint64, count uint32) ([][]byte, map[int][][]byte) {
 	n := len(p.messages)
 	if n == 0 || at > p.time(n-1) {
@@ -116,7 +117,8 @@ func (p *partition) time(i int) uint64 {
 	return binary.LittleEndian.Uint64(p.messages[i][timestampAt:])
 }
 
-// search is Iggy's search over its index.
+// search returns the index of a message with the timestamp at, or else of the first later one. Like Iggy's search, it
+// stops at any match.
 func (p *partition) search(at uint64) int {
 	if at <= p.time(0) {
 		return 0

@@ -10,9 +10,9 @@ import (
 // writeBack is how long the operating system may keep written bytes only in memory.
 const writeBack = 30 * time.Second
 
-// PowerFail is Kill for server 0.9 or 0.10, and also cuts the logs of the topics that are not synced.
-// For each such partition, lose chooses how many of its recent sends go. Metadata survives, and so do
-// consumer offsets, unless LoseOffsets follows.
+// PowerFail is Kill for server 0.9 or 0.10, and also truncates the logs of the topics that are not synced. For each
+// such partition, lose gets the number of recent sends, which may not have reached the disk, and returns how many of
+// them are lost. Metadata survives, and so do consumer offsets, unless LoseOffsets follows.
 func (s *Server) PowerFail(lose func(stream, topic string, recent int) int) {
 	s.Kill()
 	s.mu.Lock()
@@ -40,7 +40,7 @@ func (s *Server) PowerFail(lose func(stream, topic string, recent int) int) {
 	}
 }
 
-// Sync writes everything back that has been stored so far.
+// Sync makes everything that has been stored so far survive a PowerFail.
 func (d *disk) Sync() {
 	d.mu.Lock()
 	defer d.mu.Unlock()

@@ -12,8 +12,8 @@ type segment struct {
 	start   uint64
 	entries int
 	bytes   uint64 // the size of its file
-	// behind means that the segment's first message was torn. That message has the offset start but no entry,
-	// so each lookup finds the message after the requested one.
+	// behind means that the segment's first message was torn. That message keeps the offset start, but has no entry.
+	// For example, with start 100, entry 0 then describes offset 101, so a lookup of offset 101 finds 102.
 	behind bool
 }
 

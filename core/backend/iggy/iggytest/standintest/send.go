@@ -21,8 +21,8 @@ const (
 	messagesByID = 3
 )
 
-// readSend reads a send in the steps in which Iggy does, which looks at the
-// login before it reads anything.
+// readSend reads a send of server 0.8 in the same steps as Iggy, so that a refusal leaves the same bytes unread. Iggy
+// checks the login before it reads anything.
 //
 //	u32 length of the metadata · metadata: stream, topic, partitioning, u32 count
 //	count indexes of 16 bytes: u32 offset, u32 end of the message, u64 timestamp
@@ -75,6 +75,7 @@ func (c *conn) readMessages(r *request, left int64, count uint32, total int64) e
 	return nil
 }
 
+// parseMetadata decodes the beginning of a send. It returns the send, its number of messages, and a status.
 func parseMetadata(b []byte) (*send, uint32, uint32) {
 	body := &reader{rest: b}
 	s := &send{stream: body.identifier(), topic: body.identifier()}
@@ -92,7 +93,7 @@ func parseMetadata(b []byte) (*send, uint32, uint32) {
 	return s, count, body.failed
 }
 
-// split takes the messages of a send apart and checks them as Iggy does.
+// split divides the data of a send into its messages, and checks them as Iggy does.
 func split(indexes, data []byte) ([][]byte, uint32) {
 	count := len(indexes) / messageIndexBytes
 	if count == 0 {
@@ -138,7 +139,7 @@ func checkIndex(index []byte) uint32 {
 	}
 }
 
-// checkMessage returns how long a message says that it is.
+// checkMessage returns the length that a message's header states, or a status if the message is invalid.
 func checkMessage(m []byte) (uint64, uint32) {
 	if len(m) < headerSize {
 		return 0, errMissingIndex

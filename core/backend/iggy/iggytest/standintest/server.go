@@ -56,8 +56,8 @@ type Server struct {
 	// lives serializes Start, Stop and Kill.
 	lives sync.Mutex
 
-	// mu also guards the parts below, except the faults, so that each request is atomic. Their
-	// exported methods take it, and the others need it.
+	// mu guards the next three fields. It also guards the embedded parts, except faults, hashing and slowDisk, so
+	// that each request is atomic. Their exported methods lock it, and the others expect it to be held.
 	mu     sync.Mutex
 	starts uint32        // how often the server has been started
 	life   *life         // the current run, or nil while the server is stopped

@@ -8,7 +8,7 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/iggytest/internal/vsrtest"
 )
 
-// session outlives its connections, and restarts of the server.
+// session is a session of server 0.10. It outlives its connections, and restarts of the server.
 type session struct {
 	client   [16]byte
 	epoch    uint64 // the position of its registration in the metadata log
@@ -17,7 +17,7 @@ type session struct {
 	lastSeen time.Time
 	ended    bool
 	receipts receipts // of metadata writes
-	waiting  int      // polls
+	waiting  int      // the number of its waiting polls
 }
 
 // sessions opens and ends sessions, and lists the connections.
@@ -40,12 +40,13 @@ type sessions struct {
 type sessionTable struct {
 	timeout  time.Duration
 	byClient map[[16]byte]*session
-	// retiring counts the ended sessions that still take capacity. They are retired one at a time.
+	// retiring counts the ended sessions that still count against maxSessions. Every partition has to "retire" an
+	// ended session before its place is free, and sessions are retired one at a time.
 	retiring      int
 	retiringSince time.Time
 }
 
-// live reports whether there is a session, and ends it if it has timed out.
+// live reports whether s, which may be nil, has not ended. It first ends a session that has timed out.
 func (t *sessionTable) live(s *session) bool {
 	if s != nil && !s.ended && time.Since(s.lastSeen) > t.timeout {
 		t.end(s)
@@ -53,7 +54,7 @@ func (t *sessionTable) live(s *session) bool {
 	return s != nil && !s.ended
 }
 
-// touch is live for a session from which a request has come.
+// touch is live, and also restarts the session's timeout.
 func (t *sessionTable) touch(s *session) bool {
 	if !t.live(s) {
 		return false
@@ -77,7 +78,8 @@ const (
 	retireTime = time.Second / 1300
 )
 
-// full reports whether there is no capacity for another session.
+// full reports whether there is no capacity for another session. It first frees the places of the sessions that have
+// been retired since the last call.
 func (t *sessionTable) full(partitions int) bool {
 	for now, each := time.Now(), time.Duration(partitions)*retireTime; t.retiring > 0 && now.Sub(t.retiringSince) >= each; t.retiring-- {
 		t.retiringSince = t.retiringSince.Add(each)
@@ -143,7 +145,7 @@ func (s *sessions) openSession(c *conn, r *request) *vsrtest.Reply {
 	return &vsrtest.Reply{Body: s.options.describeSession(c.user, session.epoch), Final: r.code == vsrtest.Register, Commit: session.epoch}
 }
 
-// register010 finds the same session for a repeated registration.
+// register010 opens a session. A repeated registration gets the session that the first one has opened.
 func (s *sessions) register010(c *conn, r *request, body *reader) (*session, *vsrtest.Reply) {
 	secret := string(body.take(secretSize))
 	if body.failed != 0 {
@@ -167,7 +169,8 @@ func (s *sessions) register010(c *conn, r *request, body *reader) (*session, *vs
 	return known, nil
 }
 
-// bind accepts the session number 0 from a client whose registration got no reply.
+// bind finds the session that a new connection wants to continue. It accepts the session number 0, from a client
+// whose registration got no response.
 func (s *sessions) bind(c *conn, r *request, body *reader) (*session, *vsrtest.Reply) {
 	client, epoch, position, secret := body.take(16), body.u64(), body.u64(), string(body.take(secretSize))
 	if body.failed != 0 {

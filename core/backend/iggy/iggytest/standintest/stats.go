@@ -2,10 +2,10 @@ package standintest
 
 import "os"
 
-// Version is what the stand-in of server 0.8 says that it is.
+// Version is the version that the fake of server 0.8 reports.
 const Version = "0.8.0"
 
-// diskSize and freeDisk are the bytes of the volume that it says it has its data on.
+// diskSize and freeDisk are the total and free bytes that the fake reports for its disk, unless LimitDisk was called.
 const (
 	diskSize = 1 << 40
 	freeDisk = 1 << 39
@@ -26,7 +26,7 @@ func (s *Server) getStats(*conn, *reader) (uint32, []byte) {
 		}
 	}
 	var w writer
-	// Each life is a process of its own.
+	// The process ID changes with each start, as that of a real server does.
 	w.u32(uint32(os.Getpid()) + s.starts)
 	w.u32(0)      // CPU of the process
 	w.u32(0)      // of the machine

@@ -23,8 +23,8 @@ type topic struct {
 	created created
 	expiry  uint64
 	maxSize uint64
-	// asked are expiry and maxSize as the topic was made or changed with, which is
-	// what a restart finds in the state log: 0 where it was left to the server.
+	// asked has the expiry and the size limit that the client requested, where 0 means the server's default. The
+	// state log has these values, so server 0.8 reports them after a restart.
 	asked       [2]uint64
 	compression uint8
 	replication uint8
@@ -39,9 +39,9 @@ type topic struct {
 	groups []consumerGroup
 }
 
-// created is when something was made, in µs. A running server tells the time at
-// which it began to make it; after a restart it is the time of the entry in the
-// state log, which is a little later.
+// created is a creation time, in µs. A running server 0.8 reports when the creation began. After a restart, it
+// reports logged, the time of the entry in its state log, which is a little later. now is the time that it reports at
+// present.
 type created struct{ now, logged uint64 }
 
 // logDelay is how much later the entry in the state log is, in µs.
@@ -80,7 +80,8 @@ func (d *disk) partitions(yield func(*partition) bool) {
 	}
 }
 
-// slab gives out the smallest numbers, and the number that was freed last first.
+// slab stores values under numeric IDs, as Iggy does. A new value gets the ID that was freed last, or else the next
+// unused one.
 type slab[T any] struct {
 	entries []*T
 	free    []uint32

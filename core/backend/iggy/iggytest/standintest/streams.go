@@ -50,7 +50,7 @@ func (cat *catalog) EncryptStream(name string) {
 	cat.disk.streamNamed(name).encrypted = true
 }
 
-// getStream answers with nothing for a stream that is not there.
+// getStream returns an empty response for a missing stream.
 func (cat *catalog) getStream(_ *conn, body *reader) (uint32, []byte) {
 	st := cat.disk.stream(body.identifier())
 	if st == nil {

@@ -8,12 +8,12 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/iggytest/internal/vsrtest"
 )
 
-// The methods here are what a fault does to the request that it hits; those of a
-// nil fault do nothing.
+// This file applies an injected fault to a request. The receiver is nil if no fault affects the request, which is
+// then served normally.
 
 func (i *Injected) is(k Kind) bool { return i != nil && i.fault.Kind == k }
 
-// before says whether the request is to go on.
+// before applies the fault before the request is executed. It returns false if the connection has to end instead.
 func (i *Injected) before(c *conn) bool {
 	switch {
 	case i.is(CutBefore):
@@ -28,7 +28,7 @@ func (i *Injected) before(c *conn) bool {
 	}
 }
 
-// hold waits for Release; false when the server ended before.
+// hold waits for Release. It returns false if the server stops first.
 func (i *Injected) hold(c *conn) bool {
 	select {
 	case <-i.gone:
@@ -47,7 +47,8 @@ func (i *Injected) status() uint32 {
 	return 0
 }
 
-// after says whether the request is to be answered.
+// after applies the fault after the request is executed. It returns false if the connection has to end without a
+// response.
 func (i *Injected) after(c *conn) bool {
 	switch {
 	case i.is(CutAfter):
@@ -59,7 +60,7 @@ func (i *Injected) after(c *conn) bool {
 	}
 }
 
-// write sends a reply and says whether the connection goes on.
+// write sends a response, damaged as the fault demands. It returns false if the connection has to end.
 func (i *Injected) write(c *conn, reply []byte) bool {
 	switch {
 	case i.is(CutWithin):

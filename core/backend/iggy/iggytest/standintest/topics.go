@@ -6,7 +6,7 @@ import (
 )
 
 const (
-	// maxPartitions is the most that one request makes.
+	// maxPartitions is the most partitions that one request can create.
 	maxPartitions = 1000
 	// createTopicNumbers is the length of what is between the stream and the name
 	// in a CreateTopic: partitions, compression, expiry, size, replication.
@@ -22,6 +22,8 @@ func (t *topic) totals() (size, messages uint64) {
 	return size, messages
 }
 
+// describe encodes a topic without its partitions. The layout depends on the server: createdOp is 0 before server
+// 0.10, and explicit is nil on server 0.8.
 func (t *topic) describe(w *writer) {
 	size, messages := t.totals()
 	w.u32(t.id)
@@ -44,6 +46,8 @@ func (t *topic) describe(w *writer) {
 	}
 }
 
+// describeAll encodes a topic and its partitions. segments is the number of segments to report for each partition.
+// Unless it is 0, server 0.9 reports the true numbers instead.
 func (t *topic) describeAll(w *writer, segments uint32) {
 	t.describe(w)
 	for id, p := range t.partitions {
@@ -59,7 +63,7 @@ func (t *topic) describeAll(w *writer, segments uint32) {
 	}
 }
 
-// getTopic answers with nothing for a topic, or a stream, that is not there.
+// getTopic returns an empty response for a missing topic or stream.
 func (cat *catalog) getTopic(_ *conn, body *reader) (uint32, []byte) {
 	_, t, status := cat.disk.find(body.identifier(), body.identifier())
 	if status != 0 {
@@ -126,8 +130,7 @@ func (cat *catalog) createTopic(_ *conn, body *reader) (uint32, []byte) {
 	return 0, w
 }
 
-// defaults sets what a new topic leaves to the server: nothing expires, and
-// there is no end to its size.
+// defaults replaces an expiry or size limit of 0 with the server's default, which is unlimited.
 func (t *topic) defaults() {
 	if t.expiry == 0 {
 		t.expiry = math.MaxUint64

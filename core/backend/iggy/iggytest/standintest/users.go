@@ -15,24 +15,24 @@ type accounts struct {
 	options Options
 
 	users  slab[user]
-	tokens map[string]token // by the token itself
+	tokens map[string]token // by secret
 }
 
-// user is one that may log in. The first is the root user, who may do everything.
+// user is a user of the server. The first is the root user, who may do everything.
 type user struct {
 	id             uint32
 	name, password string
 	status         uint8
 	created        uint64
-	// permissions are as they came: ten bytes, 1 for each global one, and those for
-	// streams. Nil is a user without any.
+	// permissions are encoded as in a request: ten bytes with a 1 for each global permission that is granted, and
+	// then the permissions for streams. It is nil for a user without any.
 	permissions []byte
 }
 
 // rootPermissions are all global ones, and none for streams.
 var rootPermissions = []byte{1, 1, 1, 1, 1, 1, 1, 1, 1, 1, 0}
 
-// Places of global permissions.
+// Positions of global permissions in user.permissions.
 const (
 	manageUsers = 2
 	readUsers   = 3
@@ -56,7 +56,7 @@ func (a *accounts) user(at identifier) *user {
 	return a.userNamed(at.name)
 }
 
-// userAtLogin takes a name that is a number for that of a user, as the server does.
+// userAtLogin finds the user for a login. Like server 0.8, it reads a numeric name as a user ID.
 func (a *accounts) userAtLogin(name string) *user {
 	if number, err := strconv.ParseUint(strings.TrimPrefix(name, "+"), 10, 32); err == nil {
 		return a.users.get(uint32(number))
@@ -95,7 +95,7 @@ func (a *accounts) describeUser(w *writer, u *user) {
 	w.string32(string(u.permissions))
 }
 
-// getUser answers with nothing for a user that is not there.
+// getUser returns an empty response for a missing user.
 func (a *accounts) getUser(c *conn, body *reader) (uint32, []byte) {
 	u := a.user(body.identifier())
 	switch {
@@ -123,7 +123,7 @@ func (a *accounts) getUsers(c *conn, _ *reader) (uint32, []byte) {
 	return 0, w
 }
 
-// permissions reads what may be left out.
+// permissions reads optional permissions, and returns nil if there are none.
 func (r *reader) permissions() []byte {
 	if r.u8() != 1 {
 		return nil
@@ -147,7 +147,7 @@ func (a *accounts) createUser(c *conn, body *reader) (uint32, []byte) {
 	return 0, w
 }
 
-// target of a change of a user, or the status that refuses it.
+// changeUser returns the user that a request wants to change, or the status that refuses the request.
 func (a *accounts) changeUser(c *conn, body *reader) (*user, uint32) {
 	u := a.user(body.identifier())
 	switch {

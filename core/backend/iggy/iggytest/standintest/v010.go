@@ -21,8 +21,8 @@ type conn010 struct {
 	sending iolock.Mutex // held while a reply is written
 }
 
-// handlers010 are those of server 0.9, except where the behavior has changed. Requests for
-// sessions and for a partition's log need their frames, and have no handlers.
+// handlers010 returns the handlers of server 0.9, with the changes of server 0.10. Requests about sessions or a
+// partition's log need their frame's header, so execute010 serves them without a handler.
 func (s *Server) handlers010() map[uint32]handler {
 	all := s.handlers09()
 	for _, code := range retired {
@@ -48,7 +48,7 @@ func (s *Server) handlers010() map[uint32]handler {
 // retired are the requests that UpdateResource has replaced, in the order of its scopes.
 var retired = []uint32{wiretest.UpdateTopic, wiretest.UpdateStream, wiretest.UpdateUser}
 
-// formerCode is the code with which server 0.9 does what a request does.
+// formerCode returns the command code that the same request has on server 0.9.
 func (r *request) formerCode() uint32 {
 	switch {
 	case r.polls != nil:
@@ -87,9 +87,10 @@ func isMetadataWrite(code uint32) bool {
 	return vsrtest.IsWrite(code) && !vsrtest.IsPartitionWrite(code) && code != vsrtest.Register && code != wiretest.LogoutUser
 }
 
-// execute010 returns nil if the client gets no reply.
+// execute010 executes a request of server 0.10. It returns nil if the client gets no response.
 func (s *Server) execute010(c *conn, r *request, hit *Injected) *vsrtest.Reply {
 	f, write := r.frame, vsrtest.IsWrite(r.code)
+	// A write must have a session and a request number, except for a registration, which must have neither.
 	numbered := write && r.code != vsrtest.Register
 	if f.Client == [16]byte{} || write && ((f.Session != 0) != numbered || (f.Number != 0) != numbered) {
 		s.rules.violation(r, "no client id, or a session or request number that the operation does not allow")
@@ -127,15 +128,17 @@ func (s *Server) execute010(c *conn, r *request, hit *Injected) *vsrtest.Reply {
 	return &vsrtest.Reply{Status: status, Body: body}
 }
 
-// rewritten holds the operations with which the server confirms some writes.
+// rewritten maps a command code to the operation in its response, where that differs from the request's.
 var rewritten = map[uint32]uint8{
 	wiretest.CreateTopic: 64, wiretest.CreatePartitions: 65, vsrtest.DeleteSegments: 68,
 	wiretest.UpdateStream: 72, wiretest.UpdateTopic: 73, wiretest.UpdateUser: 74,
 }
 
-// deletions take two steps. Only a repetition of the request gets the result.
+// deletions are the requests that take two steps. The first response is "not committed", and only a repetition of the
+// request gets the result.
 var deletions = []uint32{wiretest.DeleteStream, wiretest.DeleteTopic, wiretest.DeletePartitions}
 
+// writeMetadata commits a metadata write at the leader, or returns the receipt if the request is a repetition.
 func (s *Server) writeMetadata(c *conn, r *request) *vsrtest.Reply {
 	nodes := s.cluster.nodes()
 	switch {

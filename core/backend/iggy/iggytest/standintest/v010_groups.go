@@ -8,7 +8,7 @@ import (
 // consumerGroup has no members in the fake. It only names the offsets of an external group.
 type consumerGroup struct {
 	name      string
-	createdOp uint64
+	createdOp uint64 // the position of its creation in the metadata log
 }
 
 func (t *topic) groupNamed(name string) int {
@@ -32,7 +32,7 @@ func (cat *catalog) createGroup(_ *conn, body *reader) (uint32, []byte) {
 	return 0, w
 }
 
-// getGroups lists nothing for a missing topic.
+// getGroups lists the groups whose creation the connection's node has applied. A missing topic has none.
 func (cat *catalog) getGroups(c *conn, body *reader) (uint32, []byte) {
 	_, t, status := cat.disk.find(body.identifier(), body.identifier())
 	if status != 0 || c.misses(t) {

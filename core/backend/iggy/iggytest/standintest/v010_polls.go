@@ -19,11 +19,12 @@ const (
 	maxWaitsInSession = 64
 )
 
-// polls is a poll, a waiting poll or a fetch. The first two have one target.
+// polls is a read request of server 0.10: a plain poll, a waiting poll, or a fetch, which is a waiting poll for
+// several partitions. The first two have one target.
 type polls struct {
 	targets []target
 	wait    time.Duration
-	// minCount ends the wait. count and maxBytes limit the whole reply.
+	// The wait ends once minCount messages are available. count and maxBytes limit the whole response.
 	minCount, count uint32
 	maxBytes        uint64
 	// malformed names the rule that the request breaks, if any.
@@ -32,6 +33,7 @@ type polls struct {
 	cancel chan struct{}
 }
 
+// target is the part of a read request that concerns one partition.
 type target struct {
 	pollRequest
 	context  vsrtest.Context
@@ -197,8 +199,8 @@ func (l *logs) poll010(c *conn, r *request, hit *Injected) *vsrtest.Reply {
 	return &vsrtest.Reply{Body: append(result.context.Append(w), result.records...)}
 }
 
-// fetch leaves out the targets for which the limits leave no room. Only the first message of
-// the reply may exceed a byte limit.
+// fetch serves a request for several partitions. It leaves out the targets for which the limits leave no room. Only
+// the first message of the response may exceed a byte limit.
 func (l *logs) fetch(c *conn, p *polls, hit *Injected) *vsrtest.Reply {
 	if _, _, _, status := l.disk.findPartition(c, p.targets[0].stream, p.targets[0].topic, 0); status != 0 && status != errPartitionNotFound {
 		return refusal(status)

@@ -160,6 +160,7 @@ type patch struct {
 	reset []string
 }
 
+// patch reads the keys to reset and the options to set. There must be at least one key, and none may occur twice.
 func (r *reader) patch(scope uint8) (p patch, status uint32) {
 	for range r.u8() {
 		p.reset = append(p.reset, r.name())

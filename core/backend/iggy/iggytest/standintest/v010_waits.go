@@ -17,7 +17,8 @@ type waits struct {
 	numbers map[*polls]uint64 // of the requests that are not canceled
 }
 
-// divert handles a request that must not hold up the connection, and reports whether it did.
+// divert handles a waiting poll or its cancellation, and returns false for any other request. A waiting poll gets its
+// own goroutine, so that the connection can go on.
 func (c *conn) divert(r *request) bool {
 	w := &c.waits
 	if r.code == vsrtest.CancelWait {
@@ -69,7 +70,7 @@ func (p *polls) canceled() bool {
 	}
 }
 
-// await returns when a waiting poll has its messages or an error, or is over.
+// await blocks until a waiting poll has enough messages, fails, times out or is canceled.
 func (s *Server) await(c *conn, r *request) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -104,6 +105,7 @@ func (s *Server) await(c *conn, r *request) {
 	}
 }
 
+// ready reports whether a waiting poll can end, because it has enough messages or a target has an error.
 func (l *logs) ready(c *conn, p *polls) bool {
 	available := 0
 	for _, t := range p.targets {

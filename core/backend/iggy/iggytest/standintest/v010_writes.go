@@ -164,7 +164,8 @@ func (l *logs) writePartition(c *conn, r *request) *vsrtest.Reply {
 		return refusal(errNotAccepted)
 	}
 
-	// A position in a partition's log says nothing about the metadata log, so it is far ahead.
+	// A position in a partition's log says nothing about the metadata log. The fake reports a far higher number, so
+	// that a client which confuses the two fails.
 	p.commits++
 	reply := vsrtest.Reply{Final: true, Commit: 1<<32 + p.commits}
 	if r.code == wiretest.SendMessages {

@@ -25,7 +25,7 @@ const (
 
 var versions = map[Build]string{Build08: Version, Build09Prerelease: "0.9.0-edge.5", Build09Release: "0.9.0", Build010: "0.10.0"}
 
-// is09 includes server 0.10, which has the same frames and storage.
+// is09 reports whether the build is server 0.9 or later. Server 0.10 has the same frames and storage.
 func (b Build) is09() bool { return b != Build08 }
 
 func (b Build) is010() bool { return b == Build010 }
@@ -100,7 +100,7 @@ func (s *Server) respond09(c *conn, r *request, hit *Injected) []byte {
 	return hit.encode(reply, r)
 }
 
-// encode returns the frames with which a request is answered.
+// encode applies the fault, if there is one, to a response, and returns the bytes to send.
 func (i *Injected) encode(reply vsrtest.Reply, r *request) []byte {
 	switch {
 	case i.status() != 0:
@@ -108,6 +108,8 @@ func (i *Injected) encode(reply vsrtest.Reply, r *request) []byte {
 	case i.is(NoOffset):
 		reply.Body = nil
 	case i.is(Misdelivered):
+		// The stray confirmation has a request number and an offset far above any real ones, so that it matches no
+		// request of this client, and a client that accepts it reports a wrong offset.
 		other := vsrtest.Request{Code: wiretest.SendMessages, Number: r.frame.Number + 1<<32}
 		stray := vsrtest.Reply{Body: confirmation(0, 0, 0, 1<<40)}.Bytes(other)
 		return append(stray, reply.Bytes(*r.frame)...)
@@ -115,7 +117,8 @@ func (i *Injected) encode(reply vsrtest.Reply, r *request) []byte {
 	return reply.Bytes(*r.frame)
 }
 
-// checkedBeforeCommit reports whether the server puts an error in the header.
+// checkedBeforeCommit reports whether the server detects an error before it commits the request. Such a status is in
+// the response's header, and any other in its body.
 func checkedBeforeCommit(status uint32) bool {
 	switch status {
 	case errInvalidCommand, errInvalidTopicSize, errTooManyPartitions, errUnsupportedOption, errInvalidOption, errConsumerOffsetNotFound,
@@ -148,7 +151,7 @@ func (o Options) describeSession(user uint32, session uint64) []byte {
 	return w
 }
 
-// noOptions ends the description of a stream or a user.
+// noOptions appends the empty options with which later servers end the entry of a stream or a user.
 func (b Build) noOptions(w *writer) {
 	if b.is09() {
 		w.u32(0)

@@ -2,8 +2,9 @@ package standintest
 
 import "github.com/iggykafka/gateway/core/backend/iggy/iggytest/internal/vsrtest"
 
-// Server 0.9 turns the count of a deletion into an offset, and remembers the highest. It deletes
-// the sealed segments up to there whenever no consumer offset holds them back.
+// A request to delete segments names a count. Server 0.9 converts that to the last offset of those segments, and
+// remembers the highest such offset. It deletes the sealed segments up to that offset as soon as no consumer offset
+// holds them back, which can be much later.
 
 func (l *logs) deleteSegments(_ *conn, body *reader) (uint32, []byte) {
 	streamID, topicID, id, count := body.identifier(), body.identifier(), body.u32(), body.u32()
@@ -22,7 +23,8 @@ func (l *logs) deleteSegments(_ *conn, body *reader) (uint32, []byte) {
 	return 0, nil
 }
 
-// reconcile deletes what the requests so far allow. "Up to offset 0" means nothing.
+// reconcile deletes the segments up to deleteUpTo that no consumer offset holds back. As on the real server, a
+// deleteUpTo of 0 deletes nothing.
 func (p *partition) reconcile() {
 	for p.deleteUpTo > 0 && p.firstIsDeletable() && p.segments[1].start-1 <= p.deleteUpTo {
 		p.deleteSegment()
@@ -62,8 +64,8 @@ func (l *logs) consumerOffset09(code uint32) handler {
 	}}
 }
 
-// startWith returns where the requests so far would make a log begin on a node whose lowest consumer offset
-// is another one. It returns 0 unless that node would delete more than this server has.
+// startWith tells a node of the fake cluster where its log would begin after the deletions so far, if its lowest
+// consumer offset were the one in the request. It returns 0 unless that node would delete more than this server has.
 func (l *logs) startWith(c *conn, body *reader) (uint32, []byte) {
 	_, _, p, status := l.disk.findPartition(c, body.identifier(), body.identifier(), body.u32())
 	if status != 0 {

@@ -16,7 +16,8 @@ const reservedOffsets = 1 << 16
 type state09 struct {
 	// unsaved is the number of messages at the end that a kill loses.
 	unsaved int
-	// reserved is the end of the block of offsets in use. After a kill, the log resumes there.
+	// reserved is the end of the block of offsets in use. A kill copies it to resumeAt, the lowest offset that the
+	// next message can get.
 	reserved uint64
 	resumeAt uint64
 	// unreadableFrom is the offset at which a partly written batch lies, if hasRemains is
@@ -119,7 +120,8 @@ func (l *logs) appendBatch(t *topic, p *partition, messages [][]byte) (base uint
 	return base, false
 }
 
-// sizeInBatch is a message's size, whose header is 16 bytes shorter than the fake stores it.
+// sizeInBatch returns the size of a message in a batch of server 0.9. The fake stores all messages with the header of
+// server 0.8, which is 16 bytes longer.
 func sizeInBatch(m []byte) uint64 { return uint64(len(m)) - 16 }
 
 func (t *topic) indexOf(p *partition) (index uint32) {
@@ -179,6 +181,7 @@ func (l *logs) poll09(_ *conn, body *reader) (uint32, []byte) {
 	w.u32(r.partition)
 	w.u64(p.current())
 	w.u32(uint32(len(found)))
+	// Consecutive messages of one send share a batch, provided that their origin times fit its 32-bit deltas.
 	var batch []wiretest.Message
 	var lowest, highest uint64 // origin times in the batch
 	for _, stored := range found {

@@ -15,12 +15,14 @@ type conn09 struct {
 	client   [16]byte
 	replaced bool // another connection has logged in with the same client ID
 
-	// admitted is true while the server has a request of this connection. A real server orders that before
-	// later barriers. The fake has no such queue, so it keeps the session instead.
+	// admitted is true while the server holds a request of this connection. A real server would execute that request
+	// before any later barrier, even if the session is revoked meanwhile. The fake has no such queue, so it does not
+	// revoke the session instead.
 	admitted atomic.Bool
 }
 
-// mayWrite reports whether the session allows a write. Partitions do not know that it was replaced.
+// mayWrite reports whether the session allows a write. A replaced session can still write to partitions, which do not
+// check that.
 func (c *conn) mayWrite(code uint32) bool {
 	return c.user != noUser && (!c.replaced || vsrtest.IsPartitionWrite(code))
 }

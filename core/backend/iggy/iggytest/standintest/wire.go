@@ -2,8 +2,8 @@ package standintest
 
 import "encoding/binary"
 
-// reader takes a request apart. Once something was missing or wrong, failed is
-// the status to refuse the request with and everything after is zero.
+// reader decodes a request. After the first missing or invalid field, failed is the status with which to refuse the
+// request, and all reads return zero values.
 type reader struct {
 	rest   []byte
 	failed uint32
@@ -25,7 +25,7 @@ func (r *reader) u8() uint8   { return r.take(1)[0] }
 func (r *reader) u32() uint32 { return binary.LittleEndian.Uint32(r.take(4)) }
 func (r *reader) u64() uint64 { return binary.LittleEndian.Uint64(r.take(8)) }
 
-// string8 has its length in one byte.
+// string8 reads a string whose length is in one byte.
 func (r *reader) string8() string {
 	n := int(r.u8())
 	if r.failed != 0 {
@@ -72,7 +72,7 @@ func (r *reader) identifier() identifier {
 	return identifier{}
 }
 
-// writer puts a reply together.
+// writer encodes a response.
 type writer []byte
 
 func (w *writer) u8(v uint8)   { *w = append(*w, v) }

@@ -34,7 +34,7 @@ func (m Message) Append(to []byte) []byte {
 	return append(append(to, m.Payload...), m.Headers...)
 }
 
-// Messages takes the messages of a reply apart, as far as they are whole.
+// Messages decodes consecutive messages. It ignores an incomplete one at the end.
 func Messages(b []byte) []Message {
 	var all []Message
 	le := binary.LittleEndian
@@ -108,7 +108,7 @@ type Polled struct {
 	Messages  []Message
 }
 
-// ParsePolled takes the reply to a poll apart.
+// ParsePolled decodes the response to a poll.
 func ParsePolled(reply []byte) Polled {
 	if len(reply) < 16 {
 		return Polled{}

@@ -18,7 +18,7 @@ import (
 	"time"
 )
 
-// MaxReply is the largest reply that Call takes, in bytes.
+// MaxReply is the size of the largest response that Call accepts, in bytes.
 const MaxReply = 256 << 20
 
 // Conn is a connection to a server. It is not safe for concurrent use.
@@ -26,8 +26,8 @@ type Conn struct {
 	net.Conn
 }
 
-// Dial connects to a server; with a config, over TLS. The wait bounds this and
-// every later call.
+// Dial connects to a server, over TLS unless config is nil. wait limits the time to connect, and then sets one
+// deadline for all later calls.
 func Dial(address string, config *tls.Config, wait time.Duration) (*Conn, error) {
 	conn, err := net.DialTimeout("tcp", address, wait)
 	if err != nil {
@@ -50,8 +50,8 @@ func Frame(code uint32, body []byte) []byte {
 	return append(frame, body...)
 }
 
-// Call sends a request and reads its reply. The error is one of the connection;
-// a refusal of the server is a status.
+// Call sends a request and reads its response. err is a failure of the connection. If the server rejects the request,
+// status has its error code.
 func (c *Conn) Call(code uint32, body []byte) (status uint32, reply []byte, err error) {
 	if _, err := c.Write(Frame(code, body)); err != nil {
 		return 0, nil, err
@@ -82,8 +82,8 @@ func (c *Conn) Login(username, password string) (status uint32, err error) {
 	return status, err
 }
 
-// LoginBody is the body of a login: both names with a length of one byte, then
-// version and context with lengths of four.
+// LoginBody returns the body of a login: the username and the password, each after a length of one byte, and then an
+// empty version and context, each with a length of four bytes.
 func LoginBody(username, password string) []byte {
 	body := append(String8(nil, username), String8(nil, password)...)
 	return append(body, make([]byte, 8)...)

@@ -13,16 +13,16 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/journal"
 )
 
-// Journal is a metastore.Journal in memory. Its content outlives its owner.
+// Journal is a metastore.Journal in memory. Its content survives the store that uses it.
 type Journal struct {
-	Mu        sync.Mutex
+	Mu        sync.Mutex // guards Pairs, err and stale
 	Pairs     map[string][]byte
-	err       error
-	stale     error // of Current
-	LeaseLost chan struct{}
-	Before    func([]journal.Change) // each commit
-	Turn      sync.Mutex             // of commits
-	// Overtaker is called once, before the next commit has its turn.
+	err       error                  // set by Fail
+	stale     error                  // set by Outdate
+	LeaseLost chan struct{}          // returned by Lost
+	Before    func([]journal.Change) // if not nil, it is called before each commit
+	Turn      sync.Mutex             // serializes commits
+	// Overtaker is called once, before the next commit locks Turn. It lets a test put another commit first.
 	Overtaker atomic.Pointer[func()]
 }
 
@@ -104,19 +104,21 @@ func (l *Journal) commit(changes []journal.Change) error {
 	return nil
 }
 
+// Fail makes all later commits fail with err, or succeed again if err is nil.
 func (l *Journal) Fail(err error) {
 	l.Mu.Lock()
 	defer l.Mu.Unlock()
 	l.err = err
 }
 
+// Outdate makes Current return err, as after the loss of the lease.
 func (l *Journal) Outdate(err error) {
 	l.Mu.Lock()
 	defer l.Mu.Unlock()
 	l.stale = err
 }
 
-// Keys returns the number of pairs of a kind.
+// Keys returns the number of keys that begin with kind.
 func (l *Journal) Keys(kind string) (n int) {
 	for range l.Scan(kind) {
 		n++
@@ -133,7 +135,7 @@ func (l *Journal) Size() (bytes int64) {
 	return bytes
 }
 
-// Current returns what outdate has said.
+// Current returns the error that Outdate has set.
 func (l *Journal) Current(context.Context) error {
 	l.Mu.Lock()
 	defer l.Mu.Unlock()

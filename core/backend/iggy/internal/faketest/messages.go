@@ -25,7 +25,7 @@ func ToMessages(t testing.TB, b record.Batch) []message.Message {
 	return ms
 }
 
-// native is what an Iggy client writes.
+// Native returns a message as a native Iggy client writes it.
 func Native(payload string, origin uint64) message.Message {
 	m := message.Message{Payload: []byte(payload)}
 	m.Header.OriginTimestamp, m.Header.PayloadLength = origin, uint32(len(payload))
@@ -49,7 +49,7 @@ func LogLines(logs *observer.ObservedLogs, level zapcore.Level) []string {
 	return all
 }
 
-// by is a batch of an idempotent producer.
+// By returns a batch of an idempotent producer.
 func By(id int64, sequence int32, values ...string) recordtest.Batch {
 	return recordtest.Values(values...).From(id, 0, sequence)
 }

@@ -1,8 +1,8 @@
 // Package faketest has in-memory fakes of an Iggy 0.8 client and of the journal, for tests
 // that need neither sockets nor real time. Fixture runs a store over them.
 //
-// Server has no records. The tests of package partition add them, as the Writer of a Client.
-// Package journal, which this one imports, has a fake of its own, with several clients and logs that its tests cut.
+// Server has no records. The tests of package partition add them, as the Writer of a Client. Package journal cannot
+// import this one. It has its own fake, with several clients, and logs that its tests can truncate.
 package faketest
 
 import (
@@ -21,19 +21,19 @@ import (
 // Server has streams and topics that behave like those of Iggy 0.8.0, but no records.
 // Change its fields inside Set.
 type Server struct {
-	client.Users // nil: it has none
+	client.Users // nil, because the server has no users
 
 	mu      sync.Mutex
 	Streams map[string]map[string]*iggcon.Topic
-	numbers map[string]uint32        // of streams
-	later   map[*iggcon.Topic]uint64 // created_at after the next start
-	freed   map[string][]uint32      // numbers to use again, by stream
+	numbers map[string]uint32        // the IDs of streams
+	later   map[*iggcon.Topic]uint64 // the CreatedAt that a topic gets at the next Restart
+	freed   map[string][]uint32      // the IDs of deleted topics, by stream, for reuse
 	clock   uint64                   // µs
-	run     uint32
-	segment uint64
-	Err     error            // of everything
-	Errs    map[string]error // by method
-	Silent  chan struct{}    // while set, nothing is answered
+	run     uint32                   // counts the server's starts
+	segment uint64                   // the segment size, which is the lowest size limit of a new topic
+	Err     error                    // fails every request
+	Errs    map[string]error         // fails the requests of one method
+	Silent  chan struct{}            // while it is set, requests wait until it is closed, and then fail
 	calls   map[string]int
 	Strict  bool // UpdateTopic checks the size too
 	// Unlisted makes lists of topics empty.
@@ -68,7 +68,8 @@ func NewServer() *Server {
 	}
 }
 
-// enter counts a call and returns its error, with mu held when there is none.
+// enter counts a call, and returns the error that the test has set for it. If it returns nil, mu is held, and the
+// caller must unlock it.
 func (f *Server) enter(ctx context.Context, method string) error {
 	f.mu.Lock()
 	f.calls[method]++
@@ -97,6 +98,7 @@ func (f *Server) Set(change func()) {
 	change()
 }
 
+// Count returns how often a method has been called.
 func (f *Server) Count(method string) int {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -105,7 +107,7 @@ func (f *Server) Count(method string) int {
 
 func (f *Server) tick() uint64 { f.clock += 1000; return f.clock }
 
-// Restart is what a server's start does to the times and settings of topics.
+// Restart simulates a restart of the server, which changes its process ID and the creation times of new topics.
 func (f *Server) Restart() {
 	f.Set(func() {
 		f.run++
@@ -116,7 +118,7 @@ func (f *Server) Restart() {
 	})
 }
 
-// Native makes a topic as an Iggy client does.
+// Native creates a topic and its stream, as a native Iggy client would.
 func (f *Server) Native(t testing.TB, stream, name string, partitions uint32, expiry iggcon.Duration, size uint64) {
 	t.Helper()
 	_, err := f.EnsureStream(t.Context(), stream)
@@ -155,7 +157,7 @@ func (f *Server) Stream(ctx context.Context, name string) (iggcon.Stream, error)
 	return iggcon.Stream{Id: f.numbers[name], Name: name, TopicsCount: uint32(len(f.Streams[name]))}, nil
 }
 
-// RenameStream gives a stream a name that no other has.
+// RenameStream renames a stream. The new name must be unused.
 func (f *Server) RenameStream(from, to string) {
 	f.Set(func() {
 		f.Streams[to], f.numbers[to], f.freed[to] = f.Streams[from], f.numbers[from], f.freed[from]
@@ -165,7 +167,7 @@ func (f *Server) RenameStream(from, to string) {
 	})
 }
 
-// Topics gives an empty list for a stream that is not there, as the server does.
+// Topics returns an empty list for a missing stream, as Iggy does.
 func (f *Server) Topics(ctx context.Context, stream string) ([]iggcon.Topic, error) {
 	if err := f.enter(ctx, "Topics"); err != nil {
 		return nil, err
@@ -273,7 +275,7 @@ func (f *Server) Stats(ctx context.Context) (*iggcon.Stats, error) {
 	return &iggcon.Stats{ProcessId: f.run, StartTime: uint64(f.run), IggyServerVersion: "0.8.0"}, nil
 }
 
-// Generation is of a client that has one connection.
+// Generation increases with each Restart, as for a client with one connection.
 func (f *Server) Generation() uint64 {
 	f.mu.Lock()
 	defer f.mu.Unlock()

@@ -12,6 +12,7 @@ func (c *Cluster) Attach(server *standintest.Server) {
 	server.SetNodes(c.states)
 }
 
+// states returns the state of each node, for the attached server.
 func (c *Cluster) states() []standintest.Node {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -26,13 +27,13 @@ func (c *Cluster) states() []standintest.Node {
 	return states
 }
 
-// socket is a client's connection that stands still while its node is paused.
+// socket is a client's connection to a node of server 0.10. Its reads and writes block while the node is paused.
 type socket struct {
 	net.Conn
 	session *session
 }
 
-// awake reports whether the connection is still open when the node runs.
+// awake waits while the node is paused, and reports whether the connection is still open.
 func (s socket) awake() bool {
 	c := s.session.node.cluster
 	c.mu.Lock()

@@ -27,7 +27,7 @@ const (
 // Cluster is safe for concurrent use.
 type Cluster struct {
 	network  network.Network
-	storage  string
+	storage  string              // the address of the server behind the nodes
 	attached *standintest.Server // nil with server 0.9
 	nodes    []*Node
 	running  sync.WaitGroup

@@ -12,14 +12,15 @@ import (
 	"github.com/iggykafka/gateway/internal/util/network"
 )
 
-// Deletions of segments travel in the metadata log, and consumer offsets in a partition's log. The server behind
-// the nodes applies both in order. A node that lags in the partitions' logs, or returns after an absence,
-// applies the deletions against the offsets that it had before. Its log can then begin later than the server's.
+// This file imitates a node that deletes too many segments. Deletions of segments are replicated through the metadata
+// log, but the consumer offsets that limit them through each partition's log. The server behind the nodes applies
+// both in order. A node that lags in the partitions' logs, or returns after an absence, applies a deletion while it
+// still has older offsets. Its log can then begin later than the server's.
 
 // consumerOffsets are those of one partition, by the consumer's name.
 type consumerOffsets map[string]uint64
 
-// LagInPartitions keeps from the node what others commit to partitions from now on. It still applies the metadata.
+// LagInPartitions hides from the node what others commit to partitions from now on. It still applies the metadata.
 func (n *Node) LagInPartitions() (catchUp func()) {
 	n.change(func() { n.partitionsSince = time.Now() })
 	return func() { n.change(func() { n.partitionsSince = time.Time{} }) }
@@ -53,8 +54,8 @@ func (n *Node) applyDeletions(horizon time.Time) {
 	}
 }
 
-// startWith asks the server where a log would begin with another lowest consumer offset. It returns 0 if no more
-// would be deleted, or if the server or the partition is gone.
+// startWith asks the server where a log would begin if offset were its lowest consumer offset. It returns 0 if no
+// more segments would be deleted, or if the server or the partition is gone.
 func (c *Cluster) startWith(p partition, offset uint64) uint64 {
 	socket, err := network.Dial(context.Background(), c.network, new(net.Dialer), c.storage)
 	if err != nil {
@@ -69,10 +70,10 @@ func (c *Cluster) startWith(p partition, offset uint64) uint64 {
 	return le.Uint64(reply.Body)
 }
 
-// deletable is what the nodes' deletions in one partition depend on, and their results.
+// deletable is the state of one partition for deletions of segments.
 type deletable struct {
 	offsets versions[consumerOffsets]
-	starts  map[*Node]uint64
+	starts  map[*Node]uint64 // where each node's log begins, if the node has deleted more than the server
 }
 
 func consumerOf(request vsrtest.Request) string {

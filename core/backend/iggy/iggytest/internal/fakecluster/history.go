@@ -16,7 +16,7 @@ type partition struct {
 	id            uint32
 }
 
-// version is a value from the moment at which a node committed it.
+// version is a value, with the time of its commit and the node that committed it.
 type version[T any] struct {
 	value T
 	at    time.Time
@@ -62,7 +62,7 @@ type history struct {
 	revisions versions[int]
 	// topics holds the revision that created each topic. Its keys have the id 0.
 	topics map[partition]int
-	// lists holds each stream's responses to GetTopics, by revision.
+	// lists holds each stream's responses to GetTopics, by revision, so that a node can return an old one.
 	lists map[string]map[int][]byte
 	// secrets holds the revision that created each token or password.
 	secrets map[string]int
@@ -95,7 +95,8 @@ func (h *history) addSecret(r vsrtest.Request, reply []byte) {
 	}
 }
 
-// hasSecret reports whether a node has applied the secret in a login. Only Lag hides one.
+// hasSecret reports whether a node already knows the password or token in a login. The usual replication lag does not
+// hide a new secret, but Node.Lag does.
 func (h *history) hasSecret(n *Node, login []byte) bool {
 	seen, _ := h.revisions.seenBy(n)
 	for secret, revision := range h.secrets {

@@ -48,7 +48,7 @@ func (n *Node) horizon() time.Time {
 	return horizon
 }
 
-// change applies a change of the node's state.
+// change runs apply, which changes the node's state, and then updates what depends on that state.
 func (n *Node) change(apply func()) {
 	c := n.cluster
 	c.mu.Lock()

@@ -25,7 +25,7 @@ type session struct {
 	// These need the cluster's mu.
 	storage *vsrtest.Conn
 	closed  bool
-	// entry describes it in the node's list of clients, once it has asked for that.
+	// entry is the session's entry in the node's list of clients. It is nil until the client has sent GetMe.
 	entry []byte
 }
 
@@ -106,8 +106,9 @@ func (s *session) forward(r vsrtest.Request) *vsrtest.Reply {
 	return &reply
 }
 
-// admit reports whether the node can commit a write for which holder is responsible. If
-// not, it returns the refusal. A node that accepts a write without a quorum stays silent.
+// admit reports whether the node can commit a write. holder is the leader or primary for that write, and heldBefore
+// says whether this node had that role when it was cut off. If the node cannot commit, refusal is its response. That
+// is nil if the node accepts the write without a quorum, and never responds.
 func (s *session) admit(holder *Node, heldBefore bool) (refusal *vsrtest.Reply, ok bool) {
 	switch n := s.node; {
 	case n.cutOff && heldBefore, n == holder && !n.cluster.hasQuorum():
@@ -163,6 +164,7 @@ func (s *session) writePartition(r vsrtest.Request) *vsrtest.Reply {
 		return refusal
 	}
 	if r.Code != wiretest.SendMessages {
+		// By committing a write, the node shows that it has applied the whole log.
 		if ends := c.history.ends[p]; len(ends) > 0 {
 			c.history.ends[p] = ends.with(ends.latest(), n)
 		}

@@ -7,11 +7,12 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/iggytest/wiretest"
 )
 
-// uncommitted has, for each partition, the first message that a node has accepted without a quorum. Server 0.9
-// limits polls to the committed offset, which is 0 for an empty log too, so there it serves that message.
+// uncommitted imitates a fault of server 0.9. That server limits polls to the committed offset, which is 0 both
+// before and after the first commit. So it serves a log's first message even if that is not committed. The map has,
+// for each partition, the first message that a node has accepted without a quorum.
 type uncommitted map[partition]wiretest.Message
 
-// add takes a send that gets no reply.
+// add records a send that the node has accepted, but cannot commit.
 func (u uncommitted) add(send vsrtest.Request) {
 	p := target(send)
 	if _, known := u[p]; known {
@@ -28,7 +29,7 @@ func (u uncommitted) add(send vsrtest.Request) {
 	u[p] = first
 }
 
-// show returns a poll's response with that message, if the log is otherwise empty.
+// show adds the uncommitted message to the response to a poll, if the log is otherwise empty.
 func (u uncommitted) show(poll vsrtest.Request, polled []byte) []byte {
 	first, known := u[target(poll)]
 	if !known || !isEmptyLog(polled) || !asksForFirst(poll.Body) {

@@ -104,7 +104,9 @@ func limitPoll(polled []byte, end uint64) []byte {
 	return limited
 }
 
-// limitStatistics rewrites the partitions of a GetTopic response for which end is stale, or that a node has cut to a start.
+// limitStatistics rewrites a GetTopic response to show what one node has of each partition. end returns the node's
+// log end offset, and whether the server's is later. start returns the offset below which the node has deleted its
+// log.
 func limitStatistics(topic []byte, end func(partition uint32) (end uint64, stale bool), start func(partition uint32) uint64) {
 	const countAt, entrySize, currentAt, messagesAt = 12, 40, 16, 32
 	if len(topic) == 0 {

@@ -34,7 +34,7 @@ type Batch struct {
 	Producer *Producer
 }
 
-// Append is AppendBatch.
+// Append is AppendBatch, with the additional fields of b.
 func (b Batch) Append(to []byte, messages []wiretest.Message) []byte {
 	origin, size := messages[0].Origin, batchHeaderSize
 	for _, m := range messages {

@@ -17,9 +17,9 @@ const (
 	statusInvalidCredentials = 42
 )
 
-// Bridge serves a client that speaks server 0.8's protocol from a connection to server
-// 0.9 or 0.10, until either fails. It expects well-formed requests. Topics are created with the
-// given options in addition to the client's settings.
+// Bridge lets a client that speaks the protocol of server 0.8 use a server 0.9 or 0.10. It translates requests and
+// responses until either connection fails, and expects well-formed requests. Topics are created with the given
+// options in addition to the client's settings.
 func Bridge(client net.Conn, server *Conn, topicOptions Options) error {
 	b := bridge{server, topicOptions}
 	for {
@@ -72,6 +72,7 @@ func (c *cursor) name() []byte  { return c.take(1 + int((*c)[0])) }
 func (c *cursor) id() []byte    { return c.take(2 + int((*c)[1])) }
 func (c *cursor) block() []byte { return c.take(int(le.Uint32(c.take(4)))) }
 
+// forward translates a request of server 0.8, and sends it to the server.
 func (b bridge) forward(code uint32, body []byte) (Reply, error) {
 	c := cursor(body)
 	switch code {
@@ -129,7 +130,8 @@ func (b bridge) forward(code uint32, body []byte) (Reply, error) {
 	return b.server.Call(code, body)
 }
 
-// route gets the context for the next request. If the server refuses, it refuses that too.
+// route looks up the partition's context, which server 0.10 needs in the next request. A refusal of the lookup is
+// ignored, because the server will then refuse that request too.
 func (b bridge) route(target []byte) (err error) {
 	if b.server.is010() {
 		_, err = b.server.Route(target)
@@ -137,6 +139,7 @@ func (b bridge) route(target []byte) (err error) {
 	return err
 }
 
+// update sends the UpdateResource request of server 0.10. scope is 1 for a topic, 2 for a stream and 3 for a user.
 func (b bridge) update(scope byte, target []byte, options Options) (Reply, error) {
 	return b.server.Call(UpdateResource, options.Append(slices.Concat([]byte{scope}, target, []byte{0})))
 }
@@ -152,6 +155,7 @@ func (c *cursor) userChanges() Options {
 	return options
 }
 
+// settings converts the topic settings of server 0.8 to options.
 func (c *cursor) settings() Options {
 	const gzip = 2
 	options := Options{Compression: Text("none")}
@@ -215,7 +219,7 @@ func (c *cursor) each(out []byte, element func() []byte) []byte {
 	return out
 }
 
-// named returns fixed fields and a name, and drops the options after them.
+// named returns an entry's first fields, which have fixed bytes, and its name. It skips the options after them.
 func (c *cursor) named(fixed int) []byte {
 	out := slices.Concat(c.take(fixed), c.name())
 	c.block()

@@ -109,15 +109,14 @@ type Request struct {
 	Code            uint32
 	Body            []byte
 
-	// Stamp identifies a write that is not a partition's. It and the context are zero in
-	// protocol 0.11.
+	// Stamp is the random identity of a metadata or session write. Stamp and Context are zero in protocol 0.11.
 	Stamp [16]byte
 	Context
 
 	header []byte // as it was read
 }
 
-// Context names a partition's history, and the metadata that a node needs to know of it.
+// Context names the incarnation of a partition, and the position in the metadata log that a node must have reached.
 type Context struct{ Incarnation, Owner, MetadataOp uint64 }
 
 // Append appends the three numbers.
@@ -197,6 +196,7 @@ func ReadRequest(from io.Reader) (Request, error) {
 // Reply is a reply frame or an eviction.
 type Reply struct {
 	// Status is the error code, whether the header or the body carries it.
+	// Committed is true if the status is in the body, as the result of a committed request.
 	Status uint32
 	// Committed is true if the body carries it.
 	Committed bool
@@ -204,6 +204,8 @@ type Reply struct {
 	Body []byte
 
 	// Final is the marker of protocol 0.12 for a committed result.
+	// Commit is a position in a log: for a committed write that of the write, and otherwise how far the node has
+	// applied the metadata log.
 	Final bool
 	// Commit is the node's position in the metadata log, or that of a write in its log.
 	Commit uint64
