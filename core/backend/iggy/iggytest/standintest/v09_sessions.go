@@ -16,8 +16,8 @@ type conn09 struct {
 	replaced bool // another connection has logged in with the same client ID
 
 	// admitted is true while the server holds a request of this connection. A real server would execute that request
-	// before any later barrier, even if the session is revoked meanwhile. The fake has no such queue, so it does not
-	// revoke the session instead.
+	// before any later barrier, even if the session is revoked meanwhile. The fake has no such queue, so it
+	// exempts the session from revocation instead.
 	admitted atomic.Bool
 }
 

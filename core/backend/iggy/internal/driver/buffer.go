@@ -44,12 +44,13 @@ func (b *Buffer) Release() {
 
 // PollMemory provides the buffer for the response to one poll. The zero value is ready for use.
 //
-// The buffer is chosen when the header of the response has arrived, among the buffers of responses
-// of about that size. A poll's count says little about the size, because one message can hold a whole
-// batch, and a poll at the end of a log returns nothing. If polls took their buffers before they waited
-// for a connection, one reader of large records would in time leave a large buffer with each of them.
-// Dropping a large buffer after a small response would prevent that too, but consumers at the end of
-// their logs would then make the reader of a backlog allocate most of its responses.
+// Buffers are pooled by size, and a poll takes its buffer only when the header of its response has arrived. Before
+// that, the size is unknown: one message can hold a whole batch, and a poll at the end of a log returns nothing.
+//
+// Two simpler designs would waste memory or CPU time. If every poll took a buffer from one pool before it waited for
+// a connection, one reader of large records would gradually enlarge them all, and each waiting poll would hold a large
+// buffer. If large buffers were dropped after a small response, consumers at the end of their logs would keep
+// dropping them, and the reader of a backlog would have to allocate most of its responses.
 type PollMemory struct {
 	// taken is atomic because the goroutines of connections set it.
 	taken atomic.Pointer[Buffer]

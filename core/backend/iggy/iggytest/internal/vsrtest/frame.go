@@ -196,18 +196,15 @@ func ReadRequest(from io.Reader) (Request, error) {
 // Reply is a reply frame or an eviction.
 type Reply struct {
 	// Status is the error code, whether the header or the body carries it.
-	// Committed is true if the status is in the body, as the result of a committed request.
 	Status uint32
-	// Committed is true if the body carries it.
+	// Committed is true if the status is in the body, as the result of a committed request.
 	Committed bool
 	// Body excludes the list of errors.
 	Body []byte
 
 	// Final is the marker of protocol 0.12 for a committed result.
-	// Commit is a position in a log: for a committed write that of the write, and otherwise how far the node has
-	// applied the metadata log.
 	Final bool
-	// Commit is the node's position in the metadata log, or that of a write in its log.
+	// Commit is a position in a log: that of a committed write, or else how far the node has applied the metadata log.
 	Commit uint64
 	// Operation, unless it is 0, is the one into which the server has rewritten the request.
 	Operation uint8
