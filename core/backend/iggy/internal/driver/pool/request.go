@@ -162,8 +162,9 @@ func (p *Pool) pick(lane Lane, slot uint64) *worker {
 	case w.demand <- struct{}{}:
 	default: // it is already connecting
 	}
-	if w = workers[slot%uint64(min(len(workers), Permanent))]; w.ready.Load() || !p.logins.slow() {
-		return w
+	permanent := workers[slot%uint64(min(len(workers), Permanent))]
+	if permanent.ready.Load() || !p.logins.slow() {
+		return permanent
 	}
 	return workers[0]
 }

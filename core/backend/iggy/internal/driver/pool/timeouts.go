@@ -75,7 +75,8 @@ func (t *timeouts) left(start time.Duration, silent bool) time.Duration {
 	for _, until := range t.working {
 		from = max(from, until)
 	}
-	if loginEnd := t.loginEnd; !silent {
+	if !silent {
+		loginEnd := t.loginEnd
 		if t.logins > 0 {
 			loginEnd = now
 		}
@@ -123,7 +124,9 @@ func (w *watchdog) check() {
 		return
 	}
 	p := w.pool
-	if left := p.timeouts.left(p.lastProgress(w.conn, time.Duration(start)), p.state.silent.Load()); left > 0 {
+	from := p.lastProgress(w.conn, time.Duration(start))
+	left := p.timeouts.left(from, p.state.silent.Load())
+	if left > 0 {
 		w.timer.Reset(min(left, p.timeouts.request/checksPerTimeout)) // a slow request can end early
 		return
 	}

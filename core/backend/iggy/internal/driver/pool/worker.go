@@ -191,7 +191,9 @@ func (w *worker) serve(ctx context.Context, c *Conn, allowed <-chan struct{}) {
 // algorithm can delay that request's response by another round trip, so two round trips must fit into the request
 // timeout.
 func (w *worker) mayPingAhead(c *Conn) bool {
-	return w.pool.opts.PipelinedPings && w.took >= slowRequest && 2*w.took < w.pool.timeouts.request && c.ahead.Load() == nil
+	slow := w.took >= slowRequest
+	twoFit := 2*w.took < w.pool.timeouts.request
+	return w.pool.opts.PipelinedPings && slow && twoFit && c.ahead.Load() == nil
 }
 
 // pingAhead pings a slow server. If a call arrives before the response, pingAhead returns it at once, and the call's

@@ -72,7 +72,8 @@ func (d *Driver) Poll(ctx context.Context, t driver.Topic, partition uint32, fro
 		Frame: pollFrame(t, partition, from, count), Name: pool.NamePoll, Lane: d.pollLane(t, from), Memory: memory,
 		Decode: func(body []byte) error {
 			buf = memory.Holding(body)
-			if polled, damaged = parsePolled(buf.Messages, body); errors.Is(damaged, driver.ErrPartialMessage) {
+			polled, damaged = parsePolled(buf.Messages, body)
+			if errors.Is(damaged, driver.ErrPartialMessage) {
 				return nil // the connection is intact
 			}
 			return damaged

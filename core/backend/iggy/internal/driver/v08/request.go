@@ -83,9 +83,10 @@ func checkNames(names ...string) error {
 func (d *Driver) do(ctx context.Context, r pool.Request) (pool.Response, error) {
 	response, err := d.Pool.Do(ctx, r)
 	if err == nil {
-		if err = statusError(response); err == nil {
-			return response, nil
-		}
+		err = statusError(response)
+	}
+	if err == nil {
+		return response, nil
 	}
 	failure := driver.NoWriteFailure
 	if r.Name == pool.NameSend {
@@ -122,7 +123,8 @@ func call[T any](ctx context.Context, d *Driver, r pool.Request, decode func([]b
 		if len(body) == 1 { // counts as empty, as in the SDK
 			body = nil
 		}
-		if empty = len(body) == 0 && missing != nil; !empty {
+		empty = len(body) == 0 && missing != nil
+		if !empty {
 			value, err = decodeSafely(body, decode)
 		}
 		return err

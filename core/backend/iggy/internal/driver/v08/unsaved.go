@@ -79,7 +79,9 @@ func (t Tail) servedFromMemory(from uint64, last *iggcon.MessageHeader) (bool, e
 			copies++
 		}
 	}
-	return copies > 1 || hasPrevious && polled.Messages[0].Header.Offset >= from, nil
+	indexWriteFailed := copies > 1
+	segmentWriteFailed := hasPrevious && polled.Messages[0].Header.Offset >= from
+	return indexWriteFailed || segmentWriteFailed, nil
 }
 
 // maxTailMessages is a count that covers two sends. The response is limited by the end

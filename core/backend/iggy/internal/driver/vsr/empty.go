@@ -140,7 +140,9 @@ func (e *emptyLogs) observe(p partition, polled driver.Polled) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	log := e.topics[p.topic][p.id]
-	if log.generation == 0 || polled.Current > log.size.current || log.size.messages == 0 && len(polled.Messages) > 0 {
+	uncached := log.generation == 0 // a request for its statistics may be in flight
+	grown := polled.Current > log.size.current || log.size.messages == 0 && len(polled.Messages) > 0
+	if uncached || grown {
 		e.invalidate(p)
 	}
 }

@@ -114,20 +114,24 @@ func (d *Driver) interpret(target partition, r node.Request, response node.Respo
 	payload, err := unwrap(r, response)
 	reads := r.Command.Operation == frame.Read
 	if d.dialect == codec.V010 {
-		if doubt := doubtOf(r, response, err); doubt != "" && reads {
+		doubt := doubtOf(r, response, err)
+		if doubt != "" && reads {
 			return nil, driver.Unavailable(d.unexpected(doubt))
-		} else if doubt != "" {
+		}
+		if doubt != "" {
 			return nil, d.unanswered(target, d.unexpected(doubt))
 		}
 	}
 	switch code := driver.Code(err); {
 	case err == nil:
 		return payload, nil
+		// The request had no effect, and another node or a later attempt may accept it.
 	case code == codec.NotAccepted, code == codec.NotPrimary, code == codec.LifecycleBusy, code == codec.TooManyWaits:
 		return nil, driver.Unavailable(refusedError{})
+		// The request has failed for now. The code is dropped, because callers would take it for a permanent rejection.
 	case (code == codec.NotCommitted || code == codec.ShardSilent) && reads, code == codec.HistoryChanged && (reads || r.Name == node.NameDeleteSegments):
-		return nil, driver.Unavailable(errors.New(err.Error())) // without the code
-	case code == 0:
+		return nil, driver.Unavailable(errors.New(err.Error()))
+	case code == 0: // the response is malformed
 		return nil, d.unanswered(target, d.unexpected(err.Error()))
 	case code == codec.ShardSilent:
 		return nil, d.unanswered(target, errors.New(err.Error()))

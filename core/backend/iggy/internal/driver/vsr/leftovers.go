@@ -156,7 +156,8 @@ func (d *Driver) stage(ctx context.Context, c creation) (err error) {
 	d.staging.active.Store(staged, true)
 	defer func() {
 		d.forget(staged)
-		if d.staging.active.Delete(staged); err != nil && !errors.Is(err, errSwept) {
+		d.staging.active.Delete(staged)
+		if err != nil && !errors.Is(err, errSwept) {
 			d.staging.swept.Delete(t.Stream)
 		}
 	}()
@@ -170,13 +171,7 @@ func (d *Driver) stage(ctx context.Context, c creation) (err error) {
 		}
 		return stepError("create a topic with a temporary name", err)
 	}
-	var generation uint64
-	if err = d.grow(ctx, staged, first, c.partitions); err == nil {
-		generation, err = d.renewPartitions(ctx, staged, c)
-		err = stepError("replace a new topic's partitions", err)
-	} else if driver.AsUnanswered(err) != nil {
-		err = stepError("add a new topic's partitions", err)
-	}
+	generation, err := d.preparePartitions(ctx, staged, c, first)
 	if err == nil {
 		err = d.rename(ctx, staged, t)
 	}
@@ -194,6 +189,20 @@ func (d *Driver) stage(ctx context.Context, c creation) (err error) {
 		_ = d.DeleteTopic(context.WithoutCancel(ctx), staged)
 	}
 	return err
+}
+
+// preparePartitions adds the remaining partitions to a staged topic that has its first ones, and renews them all.
+// The generation is that of renewPartitions.
+func (d *Driver) preparePartitions(ctx context.Context, staged driver.Topic, c creation, first uint32) (generation uint64, err error) {
+	err = d.grow(ctx, staged, first, c.partitions)
+	if driver.AsUnanswered(err) != nil {
+		return 0, stepError("add a new topic's partitions", err)
+	}
+	if err != nil {
+		return 0, err
+	}
+	generation, err = d.renewPartitions(ctx, staged, c)
+	return generation, stepError("replace a new topic's partitions", err)
 }
 
 // mayRejectName reports whether a code may be a rejection of the temporary name, and not of the topic's settings.
@@ -325,7 +334,8 @@ func (d server09) Erase(ctx context.Context, t driver.Topic) error {
 	for retries := d.newRetries(); ; {
 		polled, err := d.poll(ctx, partition{t, 0}, iggcon.OffsetPollingStrategy(0), 1)
 		erased := len(polled.Messages) == 0 && polled.Current == 0
-		if polled.Release(); err != nil || erased {
+		polled.Release()
+		if err != nil || erased {
 			return err
 		}
 		if err := retries.wait(ctx, driver.Unavailable(errNotErased)); err != nil {

@@ -56,24 +56,28 @@ func (d server010) atPrimary(ctx context.Context, p partition, request node.Requ
 			return nil, nil, driver.Unavailable(errNoQuorum)
 		}
 		r, err := d.routeOf(ctx, topic, p)
+		if err != nil && !errors.Is(err, refusedError{}) {
+			return nil, nil, err
+		}
 		if err == nil {
 			var payload []byte
 			request.Command.Context = r.Context
-			if payload, err = d.attempt(ctx, r.primary, p, request); !blamesRoute(err) {
+			payload, err = d.attempt(ctx, r.primary, p, request)
+			if !blamesRoute(err) {
 				return payload, r, err
 			}
 			topic.fail(p.id, r)
-			if driver.AsUnanswered(err) != nil || !d.nodes.Replicated() && !r.primary.Reachable() && driver.Code(err) == 0 {
+			mayHaveHadEffect := driver.AsUnanswered(err) != nil
+			onlyServerIsDown := !d.nodes.Replicated() && !r.primary.Reachable() && driver.Code(err) == 0
+			if mayHaveHadEffect || onlyServerIsDown {
 				return nil, nil, err
 			}
-			if driver.Code(err) != 0 { // the next lookup tells what has become of the partition
+			if driver.Code(err) != 0 { // the next lookup shows what has become of the partition
 				err = driver.Unavailable(refusedError{})
 			}
 			if first { // the first retry needs no pause
 				continue
 			}
-		} else if !errors.Is(err, refusedError{}) {
-			return nil, nil, err
 		}
 		if err := retries.wait(ctx, err); err != nil {
 			return nil, nil, err
@@ -253,10 +257,11 @@ func (t *topicRoutes) set(id uint32, r *route) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	known, ok := t.partitions[id]
-	if ok = ok && known.incarnation == r.Incarnation; ok {
-		t.partitions[id] = partitionRoute{incarnation: r.Incarnation, route: r}
+	if !ok || known.incarnation != r.Incarnation {
+		return false
 	}
-	return ok
+	t.partitions[id] = partitionRoute{incarnation: r.Incarnation, route: r}
+	return true
 }
 
 // fail marks a route as out of date, unless it has been replaced already.

@@ -228,7 +228,8 @@ func (d *Driver) grow(ctx context.Context, t driver.Topic, have, want uint32) er
 			continue
 		}
 		u := driver.AsUnanswered(err)
-		if lost++; u == nil || lost > maxLostRequests {
+		lost++
+		if u == nil || lost > maxLostRequests {
 			return err
 		}
 		if settling := u.Settle(ctx); settling != nil {

@@ -27,7 +27,9 @@ func (h *history) add(session uint64) {
 	}
 	h.highest = max(h.highest, session)
 	h.logins++
-	if 0 < h.lowest && h.lowest <= writesUpToDeletion && h.highest-h.lowest+1 == h.logins {
+	noDeletionBefore := 0 < h.lowest && h.lowest <= writesUpToDeletion
+	noWriteBetween := h.highest-h.lowest+1 == h.logins
+	if noDeletionBefore && noWriteBetween {
 		h.blank = h.logins
 	}
 }

@@ -181,7 +181,8 @@ func (protocol) Unsolicited([]byte) error { return nil }
 
 func (p protocol) Judge(r *pool.Request, response pool.Response) (pool.Verdict, error) {
 	if code := ierror.Code(response.Status); code == ierror.UnauthenticatedCode || code == ierror.StaleClientCode {
-		if r.Write && (p.dialect == codec.V010 || code == ierror.StaleClientCode || response.Repeated) { // the write may have been admitted first
+		mayBeAdmitted := p.dialect == codec.V010 || code == ierror.StaleClientCode || response.Repeated
+		if r.Write && mayBeAdmitted { // the server may have executed it before the session ended
 			return pool.Undecided, driver.ErrSessionDropped
 		}
 		return pool.Dropped, driver.ErrSessionDropped
