@@ -128,7 +128,8 @@ func (r *ReleaseRelay) exchange(server *vsrtest.Conn, request vsrtest.Request) (
 		reply.Body = bytes.Replace(body, wiretest.String8(nil, vsrtest.Fsync), wiretest.String8(nil, vsrtest.Durability), 1)
 	case wiretest.SendMessages:
 		r.jumps.sent(at, le.Uint64(body[sentBaseAt:]))
-		if r.jumps[at].show(body[sentBaseAt:]); r.WithholdOffsets.Load() {
+		r.jumps[at].show(body[sentBaseAt:])
+		if r.WithholdOffsets.Load() {
 			reply.Body = nil
 		}
 	case wiretest.PollMessages:

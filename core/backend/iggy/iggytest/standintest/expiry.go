@@ -11,13 +11,24 @@ func (d *disk) DeleteExpired() (deleted int) {
 	for _, st := range d.streams.all() {
 		for _, t := range st.topics.all() {
 			for _, p := range t.partitions {
-				for ; p.firstIsDeletable() && p.segments[0].entries > 0 && now-min(now, p.time(p.segments[0].entries-1)) > t.expiry; deleted++ {
+				for p.firstIsDeletable() && p.firstHasExpired(now, t.expiry) {
 					p.deleteSegment()
+					deleted++
 				}
 			}
 		}
 	}
 	return deleted
+}
+
+// firstHasExpired reports whether the last message of the first segment is older than expiry. Times are in µs.
+func (p *partition) firstHasExpired(now, expiry uint64) bool {
+	entries := p.segments[0].entries
+	if entries == 0 {
+		return false
+	}
+	age := now - min(now, p.time(entries-1))
+	return age > expiry
 }
 
 // deleteSegment deletes the first segment, which is sealed.

@@ -158,7 +158,8 @@ func (i *Injected) hit(r *request) bool {
 	if i.released || i.fault.Times == 0 || !i.fault.fits(r) {
 		return false
 	}
-	if i.seen++; i.seen < i.fault.Nth {
+	i.seen++
+	if i.seen < i.fault.Nth {
 		return false
 	}
 	if i.fault.Times > 0 {
@@ -167,7 +168,8 @@ func (i *Injected) hit(r *request) bool {
 	if i.is(Delayed) {
 		i.delayed.Add(1)
 	}
-	if i.hits++; i.hits == 1 {
+	i.hits++
+	if i.hits == 1 {
 		close(i.struck)
 	}
 	return true

@@ -32,7 +32,9 @@ func (ru *rules) violation(r *request, rule string) *vsrtest.Reply {
 
 // checkHeader returns the refusal of a header that the manual does not allow.
 func (ru *rules) checkHeader(r *request) *vsrtest.Reply {
-	if stamped := vsrtest.IsWrite(r.code) && !vsrtest.IsPartitionWrite(r.code); stamped == (r.frame.Stamp == [16]byte{}) {
+	needsStamp := vsrtest.IsWrite(r.code) && !vsrtest.IsPartitionWrite(r.code)
+	hasStamp := r.frame.Stamp != [16]byte{}
+	if hasStamp != needsStamp {
 		return ru.violation(r, "exactly the session and metadata writes have a stamp")
 	}
 	if !r.frame.Canonical() {

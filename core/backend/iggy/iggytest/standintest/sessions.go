@@ -64,7 +64,8 @@ func (t *sessionTable) touch(s *session) bool {
 }
 
 func (t *sessionTable) end(s *session) {
-	if t.retiring++; t.retiring == 1 {
+	t.retiring++
+	if t.retiring == 1 {
 		t.retiringSince = time.Now()
 	}
 	s.ended = true
@@ -81,7 +82,9 @@ const (
 // full reports whether there is no capacity for another session. It first frees the places of the sessions that have
 // been retired since the last call.
 func (t *sessionTable) full(partitions int) bool {
-	for now, each := time.Now(), time.Duration(partitions)*retireTime; t.retiring > 0 && now.Sub(t.retiringSince) >= each; t.retiring-- {
+	now, each := time.Now(), time.Duration(partitions)*retireTime
+	for t.retiring > 0 && now.Sub(t.retiringSince) >= each {
+		t.retiring--
 		t.retiringSince = t.retiringSince.Add(each)
 	}
 	return len(t.byClient)+t.retiring >= maxSessions

@@ -11,6 +11,10 @@ type consumerGroup struct {
 	createdOp uint64 // the position of its creation in the metadata log
 }
 
+// knowsGroup reports whether the connection's node has applied the creation of a group.
+func (c *conn) knowsGroup(g consumerGroup) bool { return g.createdOp <= c.applied }
+
+// groupNamed returns the ID of a group, or -1.
 func (t *topic) groupNamed(name string) int {
 	return slices.IndexFunc(t.groups, func(g consumerGroup) bool { return g.name == name })
 }
@@ -40,7 +44,7 @@ func (cat *catalog) getGroups(c *conn, body *reader) (uint32, []byte) {
 	}
 	var w writer
 	for id, g := range t.groups {
-		if g.createdOp <= c.applied {
+		if c.knowsGroup(g) {
 			t.describeGroup(&w, id)
 		}
 	}
@@ -88,7 +92,7 @@ func (t *topic) resolve(c *conn, who *consumer) uint32 {
 	if !who.id.numeric {
 		id, missing = t.groupNamed(who.id.name), errGroupNameNotFound
 	}
-	if id < 0 || id >= len(t.groups) || t.groups[id].createdOp > c.applied {
+	if id < 0 || id >= len(t.groups) || !c.knowsGroup(t.groups[id]) {
 		return missing
 	}
 	who.id = identifier{numeric: true, number: uint32(id)}

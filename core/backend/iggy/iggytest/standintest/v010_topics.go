@@ -160,6 +160,9 @@ type patch struct {
 	reset []string
 }
 
+// keys returns the keys that the patch resets or sets.
+func (p patch) keys() []string { return slices.AppendSeq(slices.Clone(p.reset), maps.Keys(p.set)) }
+
 // patch reads the keys to reset and the options to set. There must be at least one key, and none may occur twice.
 func (r *reader) patch(scope uint8) (p patch, status uint32) {
 	for range r.u8() {
@@ -167,8 +170,10 @@ func (r *reader) patch(scope uint8) (p patch, status uint32) {
 	}
 	var ok bool
 	p.set, ok = vsrtest.ParseOptions(r.rest)
-	keys := slices.Sorted(slices.Values(slices.AppendSeq(slices.Clone(p.reset), maps.Keys(p.set))))
-	if !ok || r.failed != 0 || len(keys) == 0 || len(keys) != len(slices.Compact(slices.Clone(keys))) {
+	keys := p.keys()
+	slices.Sort(keys)
+	hasDuplicates := len(slices.Compact(slices.Clone(keys))) != len(keys)
+	if !ok || r.failed != 0 || len(keys) == 0 || hasDuplicates {
 		return p, errInvalidCommand
 	}
 	for _, key := range keys {
@@ -221,7 +226,7 @@ func (cat *catalog) patchTopic(streamID, topicID identifier, p patch) uint32 {
 	}
 	_, renames := p.set[keyName]
 	name, defaults := p.take(keyName, t.name), cat.defaultOptions()
-	for _, key := range slices.AppendSeq(slices.Clone(p.reset), maps.Keys(p.set)) {
+	for _, key := range p.keys() {
 		if _, known := defaults[key]; !known {
 			return errUnsupportedOption
 		}

@@ -43,7 +43,8 @@ func target(request vsrtest.Request) partition {
 		r.identifier()
 	}
 	p := partition{stream: r.identifier(), topic: r.identifier()}
-	if r.take(1); request.Code == wiretest.SendMessages {
+	r.take(1) // the kind of partitioning, or the flag that a partition follows
+	if request.Code == wiretest.SendMessages {
 		r.take(1) // length of the partitioning
 	}
 	p.id = r.u32()
@@ -112,13 +113,17 @@ func limitStatistics(topic []byte, end func(partition uint32) (end uint64, stale
 	if len(topic) == 0 {
 		return
 	}
-	for entries := topic[len(topic)-entrySize*int(le.Uint32(topic[countAt:])):]; len(entries) > 0; entries = entries[entrySize:] {
-		if end, stale := end(le.Uint32(entries)); stale {
-			le.PutUint64(entries[currentAt:], max(end, 1)-1)
-			le.PutUint64(entries[messagesAt:], min(end, le.Uint64(entries[messagesAt:])))
+	partitions := int(le.Uint32(topic[countAt:]))
+	for entry := range slices.Chunk(topic[len(topic)-entrySize*partitions:], entrySize) {
+		id, current, messages := le.Uint32(entry), le.Uint64(entry[currentAt:]), le.Uint64(entry[messagesAt:])
+		if nodeEnd, stale := end(id); stale {
+			current = max(nodeEnd, 1) - 1
+			messages = min(messages, nodeEnd)
 		}
-		next := le.Uint64(entries[currentAt:]) + 1
-		le.PutUint64(entries[messagesAt:], min(next-min(next, start(le.Uint32(entries))), le.Uint64(entries[messagesAt:])))
+		next := current + 1
+		kept := next - min(next, start(id))
+		le.PutUint64(entry[currentAt:], current)
+		le.PutUint64(entry[messagesAt:], min(messages, kept))
 	}
 }
 

@@ -55,6 +55,29 @@ const (
 	HeaderSize = 256
 	SizeAt     = 48
 	kindAt     = 60
+	clientAt   = 128 // in requests and evictions
+
+	requestStampAt     = 144
+	requestNumberAt    = 168
+	requestOperationAt = 176
+	requestSessionAt   = 184
+	requestCodeAt      = 196
+	requestContextAt   = 200
+
+	replyStampAt       = 128
+	replyClientAt      = 160
+	replyOpAt          = 176
+	replyCommitAt      = 184
+	replyNumberAt      = 200
+	replyOperationAt   = 208
+	replyStatusAt      = 216
+	replyFinalAt       = 220
+	replyIncarnationAt = 224
+
+	// These are in an eviction.
+	maxProtocolAt = 144
+	minProtocolAt = 148
+	reasonAt      = 255
 )
 
 // Kinds of frames.
@@ -162,14 +185,15 @@ func readFrame(r io.Reader, maxSize uint32) (header, body []byte, err error) {
 // Bytes encodes the frame.
 func (r Request) Bytes() []byte {
 	b := newFrame(kindRequest, r.Body)
-	copy(b[128:], r.Client[:])
-	copy(b[144:], r.Stamp[:])
-	copy(b[200:], r.Context.Append(nil))
-	le.PutUint64(b[168:], r.Number)
-	le.PutUint64(b[184:], r.Session)
-	if b[176] = operations[r.Code]; b[176] == 0 {
-		b[176] = read
-		le.PutUint32(b[196:], r.Code)
+	copy(b[clientAt:], r.Client[:])
+	copy(b[requestStampAt:], r.Stamp[:])
+	copy(b[requestContextAt:], r.Context.Append(nil))
+	le.PutUint64(b[requestNumberAt:], r.Number)
+	le.PutUint64(b[requestSessionAt:], r.Session)
+	b[requestOperationAt] = operations[r.Code]
+	if !IsWrite(r.Code) {
+		b[requestOperationAt] = read
+		le.PutUint32(b[requestCodeAt:], r.Code)
 	}
 	return b
 }
@@ -183,10 +207,18 @@ func ReadRequest(from io.Reader) (Request, error) {
 	if h[kindAt] != kindRequest {
 		return Request{}, fmt.Errorf("frame of kind %d", h[kindAt])
 	}
-	r := Request{Client: [16]byte(h[128:]), Number: le.Uint64(h[168:]), Session: le.Uint64(h[184:]), Code: le.Uint32(h[196:]), Body: body}
-	r.Stamp, r.Context, r.header = [16]byte(h[144:]), Context{le.Uint64(h[200:]), le.Uint64(h[208:]), le.Uint64(h[216:])}, h
+	r := Request{
+		Client:  [16]byte(h[clientAt:]),
+		Number:  le.Uint64(h[requestNumberAt:]),
+		Session: le.Uint64(h[requestSessionAt:]),
+		Code:    le.Uint32(h[requestCodeAt:]),
+		Stamp:   [16]byte(h[requestStampAt:]),
+		Context: Context{le.Uint64(h[requestContextAt:]), le.Uint64(h[requestContextAt+8:]), le.Uint64(h[requestContextAt+16:])},
+		Body:    body,
+		header:  h,
+	}
 	for code, operation := range operations {
-		if operation == h[176] {
+		if operation == h[requestOperationAt] {
 			r.Code = code
 		}
 	}
@@ -219,10 +251,10 @@ type Reply struct {
 func (r Reply) Bytes(to Request) []byte {
 	if r.Evicted != 0 {
 		b := newFrame(kindEviction)
-		copy(b[128:], to.Client[:])
-		le.PutUint32(b[144:], r.MaxProtocol)
-		le.PutUint32(b[148:], r.MinProtocol)
-		b[255] = r.Evicted
+		copy(b[clientAt:], to.Client[:])
+		le.PutUint32(b[maxProtocolAt:], r.MaxProtocol)
+		le.PutUint32(b[minProtocolAt:], r.MinProtocol)
+		b[reasonAt] = r.Evicted
 		return b
 	}
 	var b []byte
@@ -231,22 +263,22 @@ func (r Reply) Bytes(to Request) []byte {
 		b = newFrame(kindReply, le.AppendUint32([]byte{1, 0, 0, 0, 0, 0, 0, 0}, r.Status))
 	case r.Status != 0:
 		b = newFrame(kindReply)
-		le.PutUint32(b[216:], r.Status)
+		le.PutUint32(b[replyStatusAt:], r.Status)
 	case hasResult(to.Code):
 		b = newFrame(kindReply, make([]byte, 4), r.Body)
 	default:
 		b = newFrame(kindReply, r.Body)
 	}
-	le.PutUint64(b[200:], to.Number)
-	b[208] = cmp.Or(r.Operation, operations[to.Code], read)
-	copy(b[128:], to.Stamp[:])
-	le.PutUint64(b[184:], r.Commit)
-	le.PutUint64(b[224:], to.Incarnation)
+	le.PutUint64(b[replyNumberAt:], to.Number)
+	b[replyOperationAt] = cmp.Or(r.Operation, operations[to.Code], read)
+	copy(b[replyStampAt:], to.Stamp[:])
+	le.PutUint64(b[replyCommitAt:], r.Commit)
+	le.PutUint64(b[replyIncarnationAt:], to.Incarnation)
 	if r.Final {
 		// Other replies may carry the connection's id in place of the client's.
-		copy(b[160:], to.Client[:])
-		le.PutUint64(b[176:], r.Commit)
-		b[220] = 1
+		copy(b[replyClientAt:], to.Client[:])
+		le.PutUint64(b[replyOpAt:], r.Commit)
+		b[replyFinalAt] = 1
 	}
 	return b
 }
@@ -258,11 +290,11 @@ func ReadReply(from io.Reader, to Request) (Reply, error) {
 	case err != nil:
 		return Reply{}, err
 	case h[kindAt] == kindEviction:
-		return Reply{Evicted: h[255], MaxProtocol: le.Uint32(h[144:]), MinProtocol: le.Uint32(h[148:])}, nil
-	case h[kindAt] != kindReply || le.Uint64(h[200:]) != to.Number:
-		return Reply{}, fmt.Errorf("frame of kind %d for request %d, not %d", h[kindAt], le.Uint64(h[200:]), to.Number)
+		return Reply{Evicted: h[reasonAt], MaxProtocol: le.Uint32(h[maxProtocolAt:]), MinProtocol: le.Uint32(h[minProtocolAt:])}, nil
+	case h[kindAt] != kindReply || le.Uint64(h[replyNumberAt:]) != to.Number:
+		return Reply{}, fmt.Errorf("frame of kind %d for request %d, not %d", h[kindAt], le.Uint64(h[replyNumberAt:]), to.Number)
 	}
-	r := Reply{Status: le.Uint32(h[216:]), Body: body, Final: h[220] == 1, Commit: le.Uint64(h[184:])}
+	r := Reply{Status: le.Uint32(h[replyStatusAt:]), Body: body, Final: h[replyFinalAt] == 1, Commit: le.Uint64(h[replyCommitAt:])}
 	switch {
 	case r.Status != 0 || !hasResult(to.Code):
 	case le.Uint32(body) != 0:
