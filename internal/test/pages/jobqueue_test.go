@@ -2,6 +2,7 @@ package pages_test
 
 import (
 	"fmt"
+	"strconv"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -43,8 +44,10 @@ func checkJobRecipes(t *testing.T, binary string) {
 	s.await("the dead letters", func() bool { return lag() == 0 })
 
 	resend := page.Block(t, "letters.jsonl")
-	s.must(resend)
+	require.NotContains(t, s.must("exec 2>&1\n"+resend), "warning")
 	s.must(replace(t, resend, "-o :end", fmt.Sprintf("-o %d:end", len(jobs))))
+	lastOffset := s.must("jq -j --slurp 'last.offset' letters.jsonl")
+	require.Equal(t, strconv.Itoa(len(jobs)-1), lastOffset, "a run without new dead letters keeps the position")
 	var contents []record
 	for _, r := range s.records("jobs") {
 		contents = append(contents, record{Key: r.Key, Value: r.Value, ValueBase64: r.ValueBase64})
