@@ -7,29 +7,32 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/logstart"
 )
 
-// Audits holds the audit of a log's start. It is safe for concurrent use.
+// Audits guards the partition's logstart.Audit, which records up to where the deletion of the log's first records is
+// known to have been allowed. It is safe for concurrent use.
 type Audits struct {
 	mu    sync.Mutex
 	audit logstart.Audit
 }
 
-// Get returns a copy.
+// Get returns a copy of the audit.
 func (a *Audits) Get() logstart.Audit {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	return a.audit
 }
 
-// Change calls methods of the audit. change may read the bounds.
+// Change calls change with the audit locked. change may call the Tracker, whose lock comes later in the lock order.
 func (a *Audits) Change(change func(*logstart.Audit)) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	change(&a.audit)
 }
 
-// storedLineage is the journal's value. The audit is stored with the lineage, because releases up to 0.8.0
-// write that value again without it when they lead the partition. They do not follow the topic's limits, so
-// the audit has to begin again after them.
+// storedLineage is the form in which the journal stores a lineage, together with the audit.
+//
+// The two share one value on purpose. Releases up to 0.8.0 do not track the topic's retention limits, so an audit is
+// invalid once such a release has led the partition. Those releases rewrite this value without the audit, which makes
+// the audit begin again.
 type storedLineage struct {
 	logend.Lineage
 	Audit *logstart.Audit `json:"audit,omitempty"`

@@ -1,16 +1,25 @@
-// Package bounds is what is known about a partition's log without a poll. That comes from the journal, from what
-// other packages report, and from the server's statistics.
+// Package bounds remembers where a partition's log starts and ends, so that most requests need not poll Iggy for that.
+// Its knowledge comes from the journal, from the polls and sends that other packages report, and from Iggy's
+// statistics.
 //
-// The rules are elsewhere, and do no I/O: those for the end of the log in package logend, whose comment defines the
-// terms and is the place to begin, and those for its start in package logstart. [Tracker] is their host. It has the
-// lock and the clock, passes events in (events.go), and tells readers whether they have to poll (freshness.go). Each of
-// its users declares the methods that it calls. [Poller] and [Stats] request the statistics, to find the changes that
-// others make.
+// The rules are in two packages without I/O: logend for the end of the log, and logstart for its start. Read the
+// comment of logend first, which defines position, mark, tail, floor and lineage. This package adds these terms:
+//
+//	head              the mark at the start of the log
+//	topic statistics  Iggy's counts for each partition of a topic; to "describe" a topic is to request them
+//	watcher           a consumer's Fetch that waits for the log to grow
+//	followed topic    a topic that the Poller checks regularly, because it is being read
+//	doubted bound     a start or an end that may have moved, so that a reader has to poll for it
+//
+// [Tracker] runs the rules for one partition, and provides their lock and their clock. It passes events to them
+// (events.go), and tells readers whether they have to poll (freshness.go). Each package that uses a Tracker declares
+// an interface with the methods that it calls. [Poller] and [Stats] request the topic statistics, to find the changes
+// that Iggy's retention and native clients make.
 //
 // The other types hold one subject each, and have their own locks: [Hidden] offsets, the [History] of leader epochs,
 // the [Skew] of timestamps, the [Sizes] of messages, [Audits] of the start, and the [Checkpoint] in the journal.
 //
-// The package reads no message, which belongs in package stored. It records a loss, but package loss decides what is one.
+// The package reads no message; package stored does that. It records a loss, but package loss decides what is one.
 package bounds
 
 import (
@@ -45,13 +54,13 @@ type Tracker struct {
 	numbering logend.Numbering
 	stats     *Stats
 
-	// The lock order is that of recovery.LossHandler, the mutex of txn.Index, Audits.mu, mu, History.mu.
+	// Locks are taken in this order: those of recovery.LossHandler, the mutex of txn.Index, Audits.mu, mu, History.mu.
 	mu    sync.Mutex
 	start logstart.Seen
 	end   logend.Machine
-	// polled is true once a poll has begun.
+	// polled is true once a poll has begun. The first poll loads the floor from the journal.
 	polled bool
-	// sent is Snapshot.Sent.
+	// sent is closed when the send in flight ends; see Snapshot.Sent.
 	sent chan struct{}
 	// watchedAt is when a consumer last stopped waiting at the end.
 	watchedAt time.Time
@@ -65,7 +74,8 @@ func New(who *part.Identity, numbering logend.Numbering, stats *Stats, term *fen
 		who: who, numbering: numbering, stats: stats, end: logend.New(numbering, lineage, loadTail(who)),
 	}
 	t.Checkpoint, t.Sizes = &Checkpoint{of: t}, &Sizes{of: t}
-	if t.Hidden.Base().Native { // no pass reads those messages again
+	// The base remembers that the log has native messages, because no compaction pass reads those again.
+	if t.Hidden.Base().Native {
 		t.end.ObserveNative()
 	}
 	profile, _ := who.Journal.Get(who.Key(metastore.KeyProfile))
@@ -80,16 +90,19 @@ type Extent struct{ Start, End message.Position }
 type Snapshot struct {
 	logstart.Seen
 	logend.Machine
-	// Tail is the mark at Shown if OffsetsKnown is true, and otherwise the last one that was known.
+	// Tail is the mark at the end that readers may see (Shown). While OffsetsKnown is false, it can be an earlier
+	// mark.
 	Tail message.Mark
-	// While Sending is true, Sent is closed when the batches are in the cache, or the send has failed.
+	// Sent is valid while Sending is true. It is closed when the send's batches are in the cache, or the send has
+	// failed.
 	Sent <-chan struct{}
 }
 
-// BoundsKnown reports whether polls have shown both bounds of a log that has lost nothing.
+// BoundsKnown reports whether polls have shown the positions of both bounds, and no loss is known.
 func (s Snapshot) BoundsKnown() bool { return !s.StartAt.IsZero() && s.EndKnown() }
 
-// OffsetsKnown reports whether the offsets of both bounds are known.
+// OffsetsKnown reports whether the Kafka offsets at both bounds are known. In the batch format, they are found only
+// after the positions.
 func (s Snapshot) OffsetsKnown() bool {
 	return s.Head.Position == s.Start && s.Tail.Position >= s.Shown()
 }
@@ -125,7 +138,7 @@ func (t *Tracker) Positions() Extent {
 // Visible returns the last known bounds that Kafka clients see.
 func (t *Tracker) Visible() backend.Bounds { return t.VisibleAt(t.Snapshot()) }
 
-// VisibleAt is Visible for a snapshot.
+// VisibleAt returns the bounds that Kafka clients see in a snapshot.
 func (t *Tracker) VisibleAt(s Snapshot) backend.Bounds {
 	return backend.Bounds{Start: min(t.Hidden.logStart(s.Head.Offset), s.Tail.Offset), End: s.Tail.Offset}
 }
@@ -136,13 +149,15 @@ func (t *Tracker) HighestEnd() message.Position {
 	return end
 }
 
-// HighestEndAndOffset is HighestEnd, and returns the highest such offset too.
+// HighestEndAndOffset is like HighestEnd, and also returns the highest Kafka offset that the log is known to have
+// reached.
 func (t *Tracker) HighestEndAndOffset() (message.Position, int64) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return t.end.Reached(t.proof())
 }
 
+// proof returns how far the log must have reached, judging by the saved end, the latest fence and the deleted records.
 func (t *Tracker) proof() logend.Proof {
 	saved := message.Position(t.who.StoredNumber(metastore.KeyEnd, "log end offset"))
 	return logend.Proof{End: max(saved, t.Hidden.FenceList().Latest().Position), Offset: t.Hidden.reachedOffset()}

@@ -15,10 +15,11 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/message"
 )
 
-// Checkpoint turns snapshots of a log's end and lineage into changes of the journal. Iggy can forget the
-// end. A partition whose segments have all expired may restart at 0, and a server that
-// acknowledges before it saves loses the last messages when it is killed. Either way,
-// offsets would be assigned again to other records.
+// Checkpoint builds the journal changes that save a log's end and its lineage.
+//
+// The gateway saves the end because Iggy can forget it. A partition whose segments have all expired may restart at 0.
+// A server that acknowledges messages before it writes them loses the last ones when it is killed. Without a saved end
+// to compare, the gateway would not notice, and would give the same offsets to other records.
 type Checkpoint struct {
 	of    *Tracker
 	saved atomic.Int64
@@ -30,13 +31,13 @@ func (c *Checkpoint) Seen() message.Position { return c.of.Snapshot().Durable }
 // Previous returns Seen as it was one interval earlier.
 func (c *Checkpoint) Previous() message.Position { return c.of.Snapshot().Earlier }
 
-// Saved returns what this process has written to the journal.
+// Saved returns the end that this process has last written to the journal.
 func (c *Checkpoint) Saved() message.Position { return message.Position(c.saved.Load()) }
 
-// SetSaved sets Saved.
+// SetSaved records that an end has been written to the journal.
 func (c *Checkpoint) SetSaved(end message.Position) { c.saved.Store(int64(end)) }
 
-// OffsetUpTo returns an offset that the log has reached at the position of a Checkpoint.
+// OffsetUpTo returns a Kafka offset that the log had reached at end, which is the result of Seen or Previous.
 func (c *Checkpoint) OffsetUpTo(end message.Position) int64 {
 	s := c.of.Snapshot()
 	return c.of.numbering.Mark(end, s.TailUpTo(end).Mark).Offset
@@ -47,7 +48,8 @@ func (c *Checkpoint) EndChange(end message.Position) journal.Change {
 	return metastore.SetNumber(c.of.who.Key(metastore.KeyEnd), int64(end))
 }
 
-// TailChanges returns the changes that store a tail. A log whose offsets are its positions needs none.
+// TailChanges returns the changes that store the Kafka offset of the log's end. In the record format there are none,
+// because the offset equals the position.
 func (c *Checkpoint) TailChanges(t logend.Tail) []journal.Change {
 	if c.of.numbering == logend.ByPosition {
 		return nil
@@ -56,8 +58,8 @@ func (c *Checkpoint) TailChanges(t logend.Tail) []journal.Change {
 	return []journal.Change{metastore.SetBatchEnd(c.of.who.ID, end)}
 }
 
-// UnsavedTail returns the change that stores the offset at the position of a Checkpoint, unless the
-// journal has it.
+// UnsavedTail returns the changes that store the Kafka offset at end, unless the journal has it already. end is the
+// result of Seen or Previous.
 func (c *Checkpoint) UnsavedTail(end message.Position) []journal.Change {
 	s := c.of.Snapshot()
 	latest := s.TailUpTo(end)

@@ -10,17 +10,22 @@ import (
 	"github.com/iggykafka/gateway/core/backend/watch"
 )
 
-// Most of these methods only pass an event to the logend.Machine, whose method has the details.
+// This file has the events that change a Tracker. Most methods only take the lock, and pass the event to the
+// logend.Machine, where the method of a similar name has the details.
+//
+// Several events have a parameter truncations. That is the TruncationCount from before the caller's request. If a
+// truncation has been accepted since, the caller's result may describe the old log, and is ignored.
 
-// change runs an event that has no actions.
+// change runs an event under the lock. It is for events that return no actions.
 func (t *Tracker) change(event func()) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	event()
 }
 
-// step runs an event, and carries out its actions. A new epoch begins under the lock, so that no reader sees an
-// offset before its epoch. Consumers are woken without it.
+// step runs an event under the lock, and carries out the actions that it returns. A new leader epoch begins while the
+// lock is held, so that no reader sees an offset before the epoch of that offset is known. Watchers are woken after
+// the lock is released.
 func (t *Tracker) step(event func() logend.Actions) (todo logend.Actions) {
 	t.change(func() {
 		if todo = event(); todo.EnterEpoch {
@@ -33,7 +38,7 @@ func (t *Tracker) step(event func() logend.Actions) (todo logend.Actions) {
 	return todo
 }
 
-// BeginPoll is called before a poll or a send, whose response may contradict what is known.
+// BeginPoll is called before a poll or a send. It returns what is known now, for comparison with the response.
 func (t *Tracker) BeginPoll() logend.PollStart {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -72,21 +77,26 @@ func (t *Tracker) ObserveMessages(truncations int, first, last logend.Landmark, 
 	t.end.ObserveMessages(truncations, first, last, fromStart || atStart && !t.end.Lineage.First.Known())
 }
 
-// NoteCompared records that a poll from the start has found the known log.
+// NoteCompared records that a poll from the start has shown that this is still the known log.
 func (t *Tracker) NoteCompared(poll logend.PollStart) {
 	t.change(func() { t.start.Compare(poll.Began) })
 }
 
-// CheckContinuity takes the end and the first message, if any, of a response that does not begin at the log's start.
+// CheckContinuity doubts the start if a response from the middle of the log may belong to another log. end is the end
+// that the response shows, and first is its first message, if it has any.
 //
-// A reader has reached position 50 of 100. A native client purges the topic and writes 100 other messages, all
-// between two checks of the statistics. The reader's next poll then looks normal, but continues in another log. Only
-// the log's first message shows that, so the start is doubted, and the reader polls for it before it goes on.
+// Say that a reader has reached position 50 of 100. Between two checks of the statistics, a native client purges the
+// topic and writes 100 other messages. The reader's next poll looks normal, but continues in another log. Only the
+// log's first message reveals that. A doubted start makes the reader poll that message before it goes on.
 //
-// That would double every reader's polls, so it takes one of two signs. Either the log is longer than the gateway's own
-// writes explain. Or the response begins at a known position, but its append time does not prove that the message was
-// there when the start was last compared. A wrong clock thus costs at most one more poll for each. Consumers at the end
-// leave all this to the poller, because they must not wait for another poll.
+// Doing so after every response would double the number of polls. So the start is doubted only on one of two signs:
+//
+//   - The log is longer than the gateway's own writes explain.
+//   - The response begins before the known end, but its append time does not prove that the message was already there
+//     when the log's first message was last compared. A wrong clock thus at most doubles the polls.
+//
+// While consumers wait at the end, or have just done so, the check is left to the poller, because an extra poll would
+// add to their latency.
 func (t *Tracker) CheckContinuity(end message.Position, first logend.Landmark, c *clock.Clock) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -94,23 +104,24 @@ func (t *Tracker) CheckContinuity(end message.Position, first logend.Landmark, c
 	if t.Watchers.Len() > 0 || now.Sub(t.watchedAt) < logstart.MinTTL {
 		return
 	}
-	// Each node of a cluster has its own clock.
+	// In a cluster, an append time proves nothing, because each node has its own clock.
 	unproven := first.Known() && first.Position < t.end.End && (t.stats.StaleReads || !c.Precedes(first.Appended, t.start.ComparedAt()))
 	if t.end.Foreign(end) || unproven {
 		t.start.Doubt(now)
 	}
 }
 
-// ForgetStart makes the next reader poll the first message, and so compare it.
+// ForgetStart makes the next reader poll the log's first message, and compare it with the lineage.
 func (t *Tracker) ForgetStart() { t.change(t.start.Forget) }
 
-// Unwatch removes a watcher, whose consumer is about to read what has woken it.
+// Unwatch removes a watcher. Its consumer is about to read the new records, so for CheckContinuity it still counts as
+// waiting for a short time.
 func (t *Tracker) Unwatch(w watch.Watcher) {
 	t.change(func() { t.watchedAt = time.Now() })
 	t.Watchers.Remove(w)
 }
 
-// ObserveHead records the mark at the start of the log, as read after a number of truncations.
+// ObserveHead records the mark at the start of the log.
 func (t *Tracker) ObserveHead(truncations int, head message.Mark) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -119,8 +130,8 @@ func (t *Tracker) ObserveHead(truncations int, head message.Mark) {
 	}
 }
 
-// ObserveTail records a mark at or before the end of the log, and the number of native messages since the last one.
-// It returns false instead if the log has had a higher offset.
+// ObserveTail records a mark at or before the end of the log, and the number of native messages since the previous
+// such mark. It returns false instead if the log is known to have had a higher offset, which is a sign of a loss.
 func (t *Tracker) ObserveTail(truncations int, tail message.Mark, native int64) (plausible bool) {
 	t.step(func() (todo logend.Actions) {
 		todo, plausible = t.end.ObserveTail(truncations, logend.Tail{Mark: tail, Native: native}, t.Hidden.reachedOffset())
@@ -129,7 +140,7 @@ func (t *Tracker) ObserveTail(truncations int, tail message.Mark, native int64) 
 	return plausible
 }
 
-// ObserveReadable records the last mark before a hole that hides the end of the log.
+// ObserveReadable records the last mark before a hole, if the hole leaves the log end offset unknown.
 func (t *Tracker) ObserveReadable(truncations int, last message.Mark) {
 	t.change(func() { t.end.ObserveReadable(truncations, last) })
 }
@@ -145,7 +156,8 @@ func (t *Tracker) BeginSend(base int64) {
 	t.end.BeginSend(base)
 }
 
-// EndSend ends BeginSend. It returns false if no send was in flight.
+// EndSend ends the send that BeginSend has announced, and wakes the readers that wait for it. It returns false if no
+// send was in flight.
 func (t *Tracker) EndSend() (wasSending bool) {
 	t.step(func() logend.Actions {
 		if wasSending = t.end.Sending; wasSending {
@@ -166,13 +178,15 @@ func (t *Tracker) ObserveDurable(end message.Position) {
 	t.change(func() { t.end.ObserveDurable(end) })
 }
 
-// FreezeEnd stops the end while the server may show unsaved messages, or lets it move again.
+// FreezeEnd keeps the known end from advancing, or lets it advance again. The end is frozen while the server may show
+// messages that it has failed to write to its disk.
 func (t *Tracker) FreezeEnd(frozen bool) { t.change(func() { t.end.Freeze(frozen) }) }
 
 // FreezeEndAt advances the end to a position, and freezes it there.
 func (t *Tracker) FreezeEndAt(end message.Position) { t.change(func() { t.end.FreezeAt(end) }) }
 
-// SetFencing stops the end for a new fence, or lets it move again. It returns the stored bounds.
+// SetFencing keeps the known end from advancing while a fence is stored there, or lets it advance again. It returns
+// the log's positions at that moment.
 func (t *Tracker) SetFencing(fencing bool) Extent {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -192,24 +206,26 @@ func (t *Tracker) NextInterval() { t.change(t.end.NextInterval) }
 // KeepLatest adds the latest message to the lineage.
 func (t *Tracker) KeepLatest() { t.change(t.end.KeepLatest) }
 
-// RequireOffset records that the log has had an end offset. The next poll compares it.
+// RequireOffset records that the log has reached an end offset. If a later poll shows less, records are lost.
 func (t *Tracker) RequireOffset(end int64) { t.change(func() { t.end.Require(end) }) }
 
-// RecordLoss adds a loss to the lineage, and returns where all that is lost so far begins.
+// RecordLoss adds a loss from a position on to the lineage. It returns the first lost position, which is lower if an
+// earlier loss began before.
 func (t *Tracker) RecordLoss(from message.Position, noticed uint64) message.Position {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return t.end.RecordLoss(from, noticed)
 }
 
-// Refuse records the error of a log that has lost records, and reports whether that is news.
+// Refuse records the error that clients get because the log has lost records. It reports whether the refusal is new.
 func (t *Tracker) Refuse(refusal error) (news bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return t.end.Refuse(refusal, time.Now())
 }
 
-// RestoreUpTo limits a loss to the positions from end on, unless the lineage has changed since before.
+// RestoreUpTo records that the lost messages before end are back. It does nothing unless the lineage still equals
+// before.
 func (t *Tracker) RestoreUpTo(before logend.Lineage, end message.Position) {
 	t.change(func() { t.end.RestoreUpTo(before, end) })
 }
@@ -217,7 +233,8 @@ func (t *Tracker) RestoreUpTo(before logend.Lineage, end message.Position) {
 // Restore ends a loss whose records are back.
 func (t *Tracker) Restore() { t.change(t.end.Restore) }
 
-// Rewind precedes the commit of a truncation. It also begins the audit again.
+// Rewind is called before a truncation to end is committed, and keeps checkpoints from saving a later end. It also
+// restarts the audit.
 func (t *Tracker) Rewind(end message.Position) {
 	t.Audits.Change((*logstart.Audit).Restart)
 	t.change(func() { t.end.Rewind(end) })
@@ -233,7 +250,7 @@ func (t *Tracker) Truncate(at message.Mark) {
 
 // The remaining events come from Stats.
 
-// doubtIfOld makes the next reader poll a bound that has not been polled for long.
+// doubtIfOld doubts a bound that has not been polled for a long time, so that the next reader polls it.
 func (t *Tracker) doubtIfOld(now time.Time) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -245,16 +262,19 @@ func (t *Tracker) doubtIfOld(now time.Time) {
 	}
 }
 
-// announce doubts the end if an announced one is news, and reports that.
+// announce handles the server's announcement that the log has reached end. If that is a native client's write, it
+// doubts the known end, wakes the watchers, and returns true.
 func (t *Tracker) announce(end message.Position) (native bool) {
 	return t.step(func() logend.Actions { return t.end.Announce(end, time.Now()) }).Wake
 }
 
-// noteChange doubts the bounds if messages were removed or replaced between two reports. It reports whether
-// a native client has written for a watcher.
+// noteChange compares the partition's statistics with the previous ones, and doubts both bounds if messages were
+// replaced or removed. It reports whether a native client has appended messages while a consumer waits.
 func (t *Tracker) noteChange(previous, r report) (native bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
+	// The same offsets with another size are other messages. A removal is no news if the known start reflects it
+	// already.
 	replaced := r.End == previous.End && r.removed == previous.removed && r.bytes != previous.bytes
 	if replaced || r.removed != previous.removed && r.removed != t.start.Start {
 		now := time.Now()
@@ -264,8 +284,8 @@ func (t *Tracker) noteChange(previous, r report) (native bool) {
 	return r.End > previous.End && t.end.Foreign(r.End) && t.Watchers.Len() > 0
 }
 
-// reconcile doubts the bounds that a report contradicts, and wakes the watchers while a poll is due. It returns true
-// if nothing is left to do.
+// reconcile doubts the bounds that the partition's statistics contradict, and wakes the watchers so that they poll. It
+// returns false while such a poll is outstanding, and is then called again in the next check.
 func (t *Tracker) reconcile(r logend.Report, now time.Time) (settled bool) {
 	t.step(func() logend.Actions {
 		todo, endDue := t.end.Reconcile(r, now)

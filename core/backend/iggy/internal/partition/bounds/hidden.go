@@ -16,23 +16,25 @@ import (
 	"github.com/iggykafka/gateway/core/topicconfig"
 )
 
-// Hidden is every reason why a reader does not get an offset. Iggy deletes only whole
-// segments and rejects no writer, so the journal records what to leave out.
+// Hidden holds all reasons why a reader does not get an offset that Iggy stores. Iggy deletes only whole segments, and
+// cannot reject the write of a former leader. So unwanted messages stay in the log, and the journal records what
+// readers have to leave out.
 //
-// Invariant: nothing here applies at or after the end of the log, except the latest fence. A
-// truncation calls Truncate, so the records that reuse offsets are never hidden.
+// Invariant: nothing here applies at or after the end of the log, except the latest fence. When the log is truncated,
+// Truncate restores that, so that new records which reuse the offsets are not hidden.
 type Hidden struct {
 	who  *part.Identity
 	term *fence.Term
 
-	// These positions were never part of the log. The scanner leaves them out for every caller.
+	// Gaps and Fences hide messages that do not count as part of the log. stored.Scanner leaves them out for every
+	// caller.
 	Gaps   gaps.Set                   // unreadable messages, and parts of batches that were sent again
 	Fences atomic.Pointer[fence.List] // late writes
 
-	// Holes has the messages that the server fails to read. Accepting one adds it to Gaps.
+	// Holes lists the messages that the server fails to read. When a hole is accepted, it is also added to Gaps.
 	Holes Holes
 
-	// These records were deleted. Only Kafka clients do not see them.
+	// TrimmedStart and Compaction hide deleted records from Kafka clients. The gateway's own scans still see them.
 	TrimmedStart atomic.Int64                  // the log start offset of DeleteRecords or retention, or 0
 	Compaction   atomic.Pointer[cleaner.State] // what compaction has removed, and the base
 }
@@ -78,18 +80,21 @@ func loadHidden(who *part.Identity, term *fence.Term) *Hidden {
 // Base returns the base of the current compaction state, or the zero value.
 func (h *Hidden) Base() rewrite.Base { return h.Compaction.Load().Base() }
 
+// FenceList returns the filter that recognizes late writes.
 func (h *Hidden) FenceList() fence.Filter { return h.term.Filter(*h.Fences.Load()) }
 
-// logStart returns the start that Kafka clients see of a log that starts at stored in Iggy.
+// logStart returns the log start offset that Kafka clients see, given the first offset that Iggy stores.
 func (h *Hidden) logStart(stored int64) int64 {
 	return h.Compaction.Load().LogStart(h.TrimmedStart.Load(), stored)
 }
 
-// reachedOffset returns an offset that the log must have reached for these records to be deleted.
+// reachedOffset returns an offset that the log must have reached, because records up to there were trimmed or
+// compacted.
 func (h *Hidden) reachedOffset() int64 {
 	return max(h.TrimmedStart.Load(), h.Compaction.Load().ReachedOffset())
 }
 
+// DiscardedChange returns the change that stores the discarded ranges: the parts of batches that were sent again.
 func (h *Hidden) DiscardedChange() []journal.Change {
 	return []journal.Change{{Key: h.who.Key(metastore.KeyDiscarded), Value: gaps.Encode(h.Gaps.Discarded())}}
 }
@@ -111,9 +116,12 @@ func (h *Hidden) storedDiscarded() ([]gaps.Range, error) {
 	return gaps.Decode(b)
 }
 
-// Truncate limits everything to a log that has lost its records from a mark on, and returns the changes
-// for the journal. Fences are limited to length, which includes the messages written since.
-// The journal may hide more than memory does, if an earlier commit failed. Only recovery.LossHandler.Accept leads here.
+// Truncate stops hiding anything from the mark at on, because the log has lost its records from there, and new ones
+// will get those offsets. It returns the changes for the journal. Fences are limited to length instead, which is the
+// log's present length, and includes any messages that were written after the loss.
+//
+// If an earlier commit of these changes has failed, the journal hides more than memory does, so both are checked.
+// Truncate is only called on behalf of recovery.LossHandler.Accept.
 func (h *Hidden) Truncate(at message.Mark, length message.Position) (changes []journal.Change) {
 	key := h.who.Key(metastore.KeyStart)
 	trimmed, end := h.TrimmedStart.Load(), at.Offset
@@ -130,11 +138,13 @@ func (h *Hidden) Truncate(at message.Mark, length message.Position) (changes []j
 	}
 	h.Holes.truncate(at.Position)
 	changes = append(changes, h.UnsavedHoles()...)
-	// Compacted offsets below the end are shown again too: the records that superseded them may be lost.
-	// A base has those records itself, so it stays.
+	// Compaction's hidden offsets become visible again even below the mark, because the records that superseded them
+	// may be lost. The base stays, because it contains the superseding records itself.
 	base := h.Base().Limited(end)
 	h.Compaction.Store(new(cleaner.State).WithBase(base))
-	if t := h.who.Topic(); base != (rewrite.Base{}) || t != nil && topicconfig.Rewrites(t.Info.Overrides) { // the commit of another may be in flight
+	// In a rewritten topic, the base is stored even if there is none, because the commit of a new one may be in
+	// flight.
+	if t := h.who.Topic(); base != (rewrite.Base{}) || t != nil && topicconfig.Rewrites(t.Info.Overrides) {
 		changes = append(changes, metastore.SetBase(h.who.ID, base))
 	}
 	return append(changes, journal.Change{Key: h.who.Key(metastore.KeyCompacted)})

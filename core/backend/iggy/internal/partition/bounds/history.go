@@ -14,13 +14,13 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/journal"
 )
 
-// History is the offsets at which a partition entered its leader epochs. Without it,
-// clients only fail to detect past truncations.
+// History lists the offsets at which a partition entered each of its leader epochs. Clients use it to detect that the
+// log was truncated. If it is lost, they only miss past truncations.
 type History struct {
 	who *part.Identity
 	// Current returns the partition's leader epoch.
 	Current func() int32
-	// importing is true for a mirror, which enters no epoch. It is cleared under mu.
+	// importing is true while the partition is a mirror, which enters no new epoch. It is cleared under mu.
 	importing atomic.Bool
 
 	mu    sync.Mutex
@@ -40,7 +40,8 @@ func loadHistory(who *part.Identity, current func() int32) *History {
 	return e
 }
 
-// enter begins the topic's epoch at a certain end of the log, unless the partition is in it already.
+// enter begins the current leader epoch at end, unless the partition is in that epoch already, or is a mirror. end
+// must be the confirmed log end offset.
 func (e *History) enter(end int64) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -63,6 +64,7 @@ func (e *History) EndImports(end int64) {
 	e.importing.Store(false)
 }
 
+// Get returns the history.
 func (e *History) Get() epochs.History {
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -79,17 +81,19 @@ func (e *History) Unsaved(start int64) epochs.History {
 	return e.list.Trim(start)
 }
 
+// Change returns the journal change that stores h.
 func (e *History) Change(h epochs.History) journal.Change {
 	return journal.Change{Key: e.who.Key(metastore.KeyHistory), Value: h.Encode()}
 }
 
+// SetSaved records that the journal has h.
 func (e *History) SetSaved(h epochs.History) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	e.saved = h.Latest().Epoch
 }
 
-// Save stores the partition's entry into the current epoch before a write.
+// Save stores the history from the log start offset on, if the journal lacks its latest epoch. It precedes a write.
 func (e *History) Save(ctx context.Context, start int64) error {
 	h := e.Unsaved(start)
 	if h == nil {
@@ -102,18 +106,18 @@ func (e *History) Save(ctx context.Context, start int64) error {
 	return nil
 }
 
-// Iggy finds messages by their append time, and Kafka by the timestamp that they carry. A
-// partition's skew is how far the timestamps that the gateway wrote may be ahead of their
-// append time. A lookup starts that much before the requested time.
+// Iggy finds messages by their append time, but Kafka finds records by the timestamp that their producer has set. A
+// partition's skew is how far the timestamps that gateways have written may be ahead of their append time. A lookup by
+// timestamp starts that much before the requested time.
 //
-// A native client whose clock is further ahead than the skew is not covered. A lookup for
-// its timestamps can return a later record, or none.
+// The skew does not cover a native client whose clock is even further ahead. A lookup of that client's timestamps can
+// return a later record, or none.
 
-// AssumedSkew, in ms, is allowed without a journal entry. Clocks differ, and native
-// clients do not report theirs.
+// AssumedSkew is the least skew, in ms, which needs no entry in the journal. It allows for clocks that differ,
+// including those of native clients, which the gateway cannot know.
 const AssumedSkew = 10_000
 
-// Skew is a partition's skew. The journal has it before any record needs it.
+// Skew is a partition's skew. It is raised in the journal before a record with a larger skew is sent.
 type Skew struct {
 	who *part.Identity
 	ms  atomic.Int64 // 0 until it is read from the journal
@@ -127,8 +131,8 @@ func (s *Skew) Get() int64 {
 	return s.ms.Load()
 }
 
-// Raise stores the skew of records before they are sent. It rounds up to a power of
-// two, so that this is rare.
+// Raise makes sure that the stored skew is at least ms. It rounds up to a power of two, so that it seldom has to
+// write.
 func (s *Skew) Raise(ctx context.Context, ms int64) error {
 	if ms <= s.Get() {
 		return nil

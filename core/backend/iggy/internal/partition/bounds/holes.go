@@ -25,7 +25,7 @@ type Holes struct {
 	list []Hole // by position; never modified, so that All can return it
 }
 
-// All returns them in the order of their positions.
+// All returns the holes in the order of their positions. The caller must not modify the list.
 func (s *Holes) All() []Hole {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -41,7 +41,7 @@ func (s *Holes) First(meets func(Hole) bool) (Hole, bool) {
 	return Hole{}, false
 }
 
-// At returns the hole that has a position.
+// At returns the hole that includes a position.
 func (s *Holes) At(at message.Position) (Hole, bool) {
 	return s.First(func(h Hole) bool { return h.First <= at && at < h.Next })
 }
@@ -51,17 +51,18 @@ func (s *Holes) Pending() []Hole {
 	return slices.DeleteFunc(slices.Clone(s.All()), func(h Hole) bool { return h.Accepted })
 }
 
-// Put adds a hole in place of the pending ones that it overlaps. It ignores a pending one that
-// overlaps an accepted one, because that was found earlier.
+// Put adds h, and removes the pending holes that it overlaps. If h is pending and overlaps an accepted hole, Put
+// ignores it, because it must have been found before that hole was accepted.
 func (s *Holes) Put(h Hole) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.list = withHole(s.list, h)
 }
 
-// With returns what All would after Put.
+// With returns the list that Put(h) would produce, without changing s.
 func (s *Holes) With(h Hole) []Hole { return withHole(s.All(), h) }
 
+// withHole returns list with h added, as Put describes. It does not modify list.
 func withHole(list []Hole, h Hole) []Hole {
 	overlaps := func(other Hole) bool { return other.First < h.Next && h.First < other.Next }
 	if !h.Accepted && slices.ContainsFunc(list, func(other Hole) bool { return other.Accepted && overlaps(other) }) {

@@ -15,27 +15,32 @@ import (
 	"github.com/iggykafka/gateway/internal/util/tasks"
 )
 
-// Iggy announces at most new messages (see watchArrivals), so the poller looks for changes, in
-// three steps:
+// Native clients and Iggy's retention change logs without the gateway. Iggy announces none of that, except that some
+// servers announce new messages (see watchArrivals). To poll every partition would be too expensive, so the poller
+// looks for changes in three steps:
 //
 //  1. One request lists the topics of a stream, with their numbers of messages.
-//  2. A topic is described if the gateway's own writes do not explain its number.
-//  3. A partition whose description differs from its known bounds is doubted, and its watchers
+//  2. If the gateway's own writes do not explain a topic's number, its topic statistics are requested.
+//  3. A partition whose statistics differ from its known bounds is doubted, and its watchers
 //     are woken. Its next reader polls it.
 //
-// The readers of all other partitions use the known bounds without a request. Counters can hide
-// a change, for example a write and a deletion of equal size, so a slow sweep checks everything.
+// The readers of all other partitions use the known bounds without a request. The counts can conceal a change, such as
+// a write and a deletion of equal size. So a slow "sweep" also goes through the topics, requests the statistics of
+// each, and doubts the bounds that have not been polled for long.
 //
-// The checks of a stream cost more with every topic, so they are paced by their bytes. Topics whose end a
-// consumer has reached get far more than the others, whose readers have records to fetch anyway.
+// The more topics a stream has, the more a check costs, so large checks are paced by the bytes of their responses. An
+// "urgent" topic, whose end a consumer has reached, gets a far higher rate. The other, "routine" checks can wait,
+// because the readers of those topics still have records to fetch.
 
 const (
-	// MinPollInterval applies after a native client has written.
+	// MinPollInterval is the shortest time between two rounds of checks, which applies after a native client has
+	// written.
 	MinPollInterval = 10 * time.Millisecond
-	// maxPollInterval limits Poller.Interval, and applies with SoleWriter. The
-	// server's cleaner moves log start offsets in any case.
+	// maxPollInterval is the upper limit for Poller.Interval. It is also the interval with SoleWriter, because Iggy's
+	// retention moves the start of a log even if no native client writes.
 	maxPollInterval = logstart.MinTTL
-	// pauseFactor is the least ratio of a shortened interval to the duration of a round.
+	// After a native write, the poller pauses for at least pauseFactor times the duration of its last round, unless
+	// that exceeds its longest interval.
 	pauseFactor = 20
 	// Linger is how long a topic without watchers is followed after its last read.
 	Linger = 5 * time.Second
@@ -44,14 +49,15 @@ const (
 	sweepStep     = 100 * time.Millisecond
 	SweepInterval = time.Second
 
-	// The costs of a request and of a listed topic, in described partitions.
+	// requestCost is the cost of a request, and listingCost that of one topic in a stream's listing. The unit is the
+	// cost of one partition in the topic statistics.
 	requestCost = 50
 	listingCost = 5
 
 	// topicBytes is about the size of a topic in a response, without its partitions.
 	topicBytes = 350
-	// A check of up to freeBytes is made in every round. Larger ones may take so many bytes a second, which
-	// allows for 600 urgent topics at the default interval. None waits longer than maxPause.
+	// A check of up to freeBytes is made in every round. Larger checks are limited to urgentRate or routineRate bytes
+	// a second, but wait at most maxPause. urgentRate allows for 600 urgent topics at the default interval.
 	freeBytes               = 8 << 10
 	urgentRate, routineRate = 2 << 20, 16 << 10
 	maxPause                = 30 * time.Second
@@ -62,11 +68,13 @@ type Source struct {
 	Server driver.Storage
 	// Generation is driver.Driver.Generation.
 	Generation func() uint64
-	// StaleReads is the server's capability. SoleWriter promises that no native client writes.
+	// StaleReads is true if a response can come from a node that lags. SoleWriter promises that no native client
+	// writes.
 	StaleReads, SoleWriter bool
 }
 
-// Poller follows the topics that are being read. It has one goroutine while there are any.
+// Poller checks the topics that are being read for changes. Its checks run in one goroutine, while there are such
+// topics.
 type Poller struct {
 	Source
 	Arrivals   driver.Arrivals
@@ -103,8 +111,8 @@ func (t *Stats) Follow() {
 	}
 }
 
-// FollowEnd is Follow for a reader that has reached the end of a partition. Such a reader need not be a
-// watcher: its fetches do not wait while another topic has records.
+// FollowEnd is like Follow, for a reader that has reached the end of a partition. It makes the topic urgent. Watchers
+// alone would not show such a reader, because its Fetch does not wait while another topic has records for it.
 func (t *Stats) FollowEnd() {
 	if !t.reached.Load() {
 		t.reached.Store(true)
@@ -112,6 +120,7 @@ func (t *Stats) FollowEnd() {
 	t.Follow()
 }
 
+// follow adds a topic to the followed ones, and starts the poller's goroutine if necessary.
 func (o *Poller) follow(t *Stats) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -174,10 +183,13 @@ func (o *Poller) run(ctx context.Context) {
 	}
 }
 
-// pace is when the next checks of a stream are due: that of all its followed topics, and that of the urgent ones.
+// pace holds the earliest times for a stream's next checks. A routine check covers all its followed topics, and an
+// urgent check only the urgent ones.
 type pace struct{ routine, urgent time.Time }
 
-// due returns the topics to check now, and charges for them. Time of up to slack that a check was late is made up for.
+// due returns the topics of a stream to check now, and postpones the next such check by what this one costs. For
+// example, a routine check of 32 KiB postpones the next one by 2 s. If this check is late, up to slack of that delay
+// is deducted, so that the timing of the rounds does not lower the rate.
 func (o *Poller) due(p *pace, stream string, topics []*Stats, now time.Time, slack time.Duration) []*Stats {
 	next, rate := &p.routine, routineRate
 	if now.Before(p.routine) {
@@ -195,8 +207,8 @@ func (o *Poller) due(p *pace, stream string, topics []*Stats, now time.Time, sla
 	return topics
 }
 
-// byStream drops the unused topics, and returns the others. Without any it returns nil, and
-// run has to end.
+// byStream stops following the topics that are no longer used, and returns the others by stream. If none is left, it
+// returns nil, and run must return.
 func (o *Poller) byStream(now time.Time) map[string][]*Stats {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -222,7 +234,7 @@ func (o *Poller) byStream(now time.Time) map[string][]*Stats {
 	return streams
 }
 
-// sweep makes the next round check the topic that has waited longest.
+// sweep sweeps the topic whose last sweep is longest ago, unless that was within SweepInterval.
 func (o *Poller) sweep(now time.Time) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -242,7 +254,8 @@ func (o *Poller) checkStream(ctx context.Context, stream string, topics []*Stats
 	began := time.Now()
 	listed, err := o.list(ctx, stream, topics)
 	for _, t := range topics {
-		// After a rejection the next topic may fare better, but not after any other error.
+		// If the server has rejected a request, it may still answer for the next topic. After any other error, the
+		// remaining topics fail without a request.
 		if err == nil || driver.Code(err) != 0 {
 			var grew bool
 			grew, err = t.check(ctx, listed[t.At.Name], began)
@@ -253,20 +266,21 @@ func (o *Poller) checkStream(ctx context.Context, stream string, topics []*Stats
 	return native
 }
 
-// plan reports whether listing a stream is cheaper than describing some of its topics, and the bytes of the cheaper way.
+// plan reports whether one listing of the stream is cheaper than requesting the statistics of each of topics. bytes
+// estimates the responses of the cheaper way.
 func (o *Poller) plan(stream string, topics []*Stats) (list bool, bytes int) {
 	partitions, all := 0, o.TopicCount(stream)
 	for _, t := range topics {
 		partitions += len(t.partitions())
 	}
-	// Twice the cost, because the topics that have changed are described as well.
+	// The listing counts twice, because the topics that it shows as changed still need their statistics.
 	if requestCost*len(topics)+partitions <= 2*(requestCost+listingCost*all) {
 		return false, topicBytes*len(topics) + descriptionBytes*partitions
 	}
 	return true, topicBytes * all
 }
 
-// list returns the topics of a stream by name, or nil if describing the followed ones is cheaper.
+// list returns the stream's topics by name, or nil if it is cheaper to request the statistics of each followed topic.
 func (o *Poller) list(ctx context.Context, stream string, followed []*Stats) (map[string]*iggcon.Topic, error) {
 	if list, _ := o.plan(stream, followed); !list {
 		return nil, nil
@@ -277,7 +291,7 @@ func (o *Poller) list(ctx context.Context, stream string, followed []*Stats) (ma
 	}
 	listed := make(map[string]*iggcon.Topic, len(topics))
 	for i := range topics {
-		if !topics[i].PartialCounts { // otherwise only a description shows every write
+		if !topics[i].PartialCounts { // with partial counts, a listing can miss a write
 			listed[topics[i].Name] = &topics[i].Topic
 		}
 	}

@@ -13,12 +13,12 @@ import (
 const (
 	// SafePollBytes is the size of a response that does no harm, whatever its caller has expected.
 	SafePollBytes = 8 << 20
-	// A span grows until it has spanBytes. It then joins a neighbor if that misplaces less than half
-	// as much, or if there are more than maxSpans.
+	// A span grows until it has spanBytes. Then the two neighbours with the least joinError are joined, if that error
+	// is below half of spanBytes, or if there are more than maxSpans.
 	spanBytes = 2 << 20
 	maxSpans  = 32
-	// wideGap is a number of positions that no span grows across, because most of its bytes would seem to
-	// lie there. Iggy 0.9.0 skips up to twice as many after a crash.
+	// A span does not grow across wideGap or more positions without a known message, because most of its bytes would
+	// then seem to lie in that gap. Iggy 0.9.0 skips up to twice as many positions after a crash.
 	wideGap = 1 << 15
 	// profileVersion is the first byte of a stored profile. Each span follows as three varints.
 	profileVersion = 1
@@ -32,12 +32,13 @@ type Span struct {
 
 func (s Span) meanSize() float64 { return float64(s.Bytes) / float64(s.Next-s.First) }
 
+// overlap returns how many of the count positions from at on lie within the span.
 func (s Span) overlap(at message.Position, count int64) int64 {
 	return int64(max(0, min(s.Next, at+message.Position(count))-max(s.First, at)))
 }
 
-// Fit returns how many of count offsets from at on can be polled before the span's messages exceed
-// room, and the room that is left. It allows at least one.
+// Fit shortens a poll of count positions from at on, so that the span's messages in it take at most room bytes. It
+// returns the new count, which is at least 1, and the room that is left for later spans.
 func (s Span) Fit(at message.Position, count, room int64) (fit, left int64) {
 	n := s.overlap(at, count)
 	if n == 0 {
@@ -51,17 +52,18 @@ func (s Span) Fit(at message.Position, count, room int64) (fit, left int64) {
 
 func (s Span) join(later Span) Span { return Span{s.First, later.Next, s.Bytes + later.Bytes} }
 
-// joinError returns how many bytes joining two spans would attribute to the wrong one.
+// joinError returns how many bytes would be attributed to the wrong span if the two were joined, and had one mean
+// size.
 func (s Span) joinError(later Span) float64 {
 	mean := s.join(later).meanSize()
 	misplaced := func(s Span) float64 { return math.Abs(float64(s.Bytes) - mean*float64(s.Next-s.First)) }
 	return max(misplaced(s), misplaced(later))
 }
 
-// Profile is how the bytes that gateways have written are spread over a log's offsets. A mean size
-// cannot warn a reader of small messages that large ones follow, nor tell the cleaner how much has
-// been written. Every byte is counted, and only its position within a span is not known. It is safe
-// for concurrent use.
+// Profile records how a log's bytes are distributed over its positions, as a short list of spans. It covers what
+// gateways have written, and what the cleaner has measured. A mean size could not warn a reader of small messages that
+// large ones follow, nor tell the cleaner how many bytes a range has. The total of each span is exact, and only the
+// distribution within it is unknown. A Profile is safe for concurrent use.
 type Profile struct {
 	mu    sync.Mutex
 	spans []Span // ascending
@@ -86,7 +88,8 @@ func (p *Profile) Fill(read Span) {
 	}
 }
 
-// insert puts a span before the one at an index. mu is held.
+// insert adds s before the span at index i, or extends the previous span if that is still small. It then joins two
+// spans if that is due; see spanBytes. The caller holds mu.
 func (p *Profile) insert(i int, s Span) {
 	if i > 0 && p.spans[i-1].Bytes < spanBytes && s.First-p.spans[i-1].Next < wideGap {
 		i--
@@ -118,7 +121,8 @@ func (p *Profile) latestMean() float64 {
 	return max(1, p.spans[len(p.spans)-1].meanSize())
 }
 
-// Fit is that of a Span for all of them. known is true if the profile covers the offsets that fit.
+// Fit is like Span.Fit, for all spans together. known is true if the profile covers every position of the shortened
+// poll.
 func (p *Profile) Fit(at message.Position, count, room int64) (fit int64, known bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -130,8 +134,8 @@ func (p *Profile) Fit(at message.Position, count, room int64) (fit int64, known 
 	return count, covered >= count
 }
 
-// Bytes returns the size of the messages from a position on, as far as the profile covers them
-// without a gap, and that gap. The gap is empty if it covers all up to until.
+// Bytes adds up the sizes of the messages from position from up to until. It stops at the first range that the profile
+// does not cover, and returns that range as gap. gap is empty if the profile covers everything.
 func (p *Profile) Bytes(from, until message.Position) (size int64, gap Extent) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -145,7 +149,7 @@ func (p *Profile) Bytes(from, until message.Position) (size int64, gap Extent) {
 	return size, Extent{Start: from, End: until}
 }
 
-// Encode returns the spans that are complete, or nil if there are none.
+// Encode returns the stored form of the spans that have reached spanBytes, or nil if there are none.
 func (p *Profile) Encode() []byte {
 	p.mu.Lock()
 	defer p.mu.Unlock()

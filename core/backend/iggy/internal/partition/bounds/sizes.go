@@ -21,22 +21,24 @@ const (
 	ScanMessages = 5_000
 )
 
-// Sizes is the running mean of a message's size in a response. Polls are limited by
-// count and not by bytes, so the count is derived from it.
+// Sizes estimates how large a partition's messages are in a poll's response. Iggy limits a poll by a number of
+// messages and not by bytes, so readers derive that number from these estimates. It is safe for concurrent use.
 type Sizes struct {
 	Profile Profile
 	of      *Tracker
 
 	mu    sync.Mutex
-	bytes float64 // 0 if unknown
+	bytes float64 // the running mean of a message's size, or 0 if unknown
 	// batched is the bytes that a message last took in a batch, or 0 if unknown.
 	batched float64
-	seeded  bool // the server's statistics have been requested
-	// described is true once they have arrived. The whole log before smallEnd has at most SafePollBytes.
+	seeded  bool // the topic statistics have been requested
+	// described is true once the statistics have arrived. If they showed a log of at most SafePollBytes, smallEnd is
+	// where that log ended, so any poll before smallEnd is harmless.
 	described bool
 	smallEnd  message.Position
 }
 
+// Mean returns the mean size of recent messages, or an estimate if none has been seen.
 func (s *Sizes) Mean() float64 {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -46,6 +48,7 @@ func (s *Sizes) Mean() float64 {
 	return s.bytes
 }
 
+// MeanSize returns Mean as a whole number, which is at least 1.
 func (s *Sizes) MeanSize() int64 { return max(int64(s.Mean()), 1) }
 
 // ChunkSize returns the number of messages for one response during a scan.
@@ -60,7 +63,7 @@ func (s *Sizes) BatchedSize() float64 {
 	return s.batched
 }
 
-// SampleBatched adds batches that were built from polled messages.
+// SampleBatched sets BatchedSize from batches that have just been built from polled messages.
 func (s *Sizes) SampleBatched(done message.Batched) {
 	if done.Records == 0 {
 		return
@@ -70,8 +73,8 @@ func (s *Sizes) SampleBatched(done message.Batched) {
 	s.batched = float64(done.Bytes) / float64(done.Records)
 }
 
-// Sample adds polled messages. Larger ones count at once, so that the next poll is not
-// for too many.
+// Sample updates the mean with polled messages. The mean rises at once, so that the next poll does not ask for too
+// many, but it falls only by a quarter of the difference.
 func (s *Sizes) Sample(messages []message.Message) {
 	size := float64(ResponseSize(messages)) / float64(len(messages))
 	s.mu.Lock()
@@ -79,7 +82,7 @@ func (s *Sizes) Sample(messages []message.Message) {
 	s.bytes = max(size, s.bytes+(size-s.bytes)/4)
 }
 
-// SampleFirst adds the first message of the log, which counts only if nothing else is known.
+// SampleFirst sets the mean from the log's first message, if no mean is known yet.
 func (s *Sizes) SampleFirst(m *message.Message) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -88,6 +91,7 @@ func (s *Sizes) SampleFirst(m *message.Message) {
 	}
 }
 
+// Raise makes the mean at least size.
 func (s *Sizes) Raise(size float64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -114,17 +118,17 @@ func (s *Sizes) addStatistics(d *iggcon.PartitionContract) {
 	}
 }
 
-// MayBeLarge reports whether the server's statistics leave room for a harmful response from the
-// offsets before next.
+// MayBeLarge reports whether a poll that ends at next could return more than SafePollBytes, judging by the topic
+// statistics. It returns false until Seed has got those.
 func (s *Sizes) MayBeLarge(next message.Position) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.described && next > s.smallEnd
 }
 
-// Seed asks the server for the mean size before the first poll for many messages,
-// because the server would read too many of them too. One response serves all partitions
-// of the topic. After an error, the first message has to do until the next call.
+// Seed takes a first mean size from the topic statistics. Readers call it before a poll for many messages, because
+// with a wrong guess the server would read far too many bytes. Only the first call sends a request, whose response
+// also seeds the topic's other partitions. After an error, the present estimate stays, and the next call tries again.
 func (s *Sizes) Seed(ctx context.Context) {
 	b := s.of
 	if s.swapSeeded(true) || b.who.Deleted() {
@@ -137,7 +141,7 @@ func (s *Sizes) Seed(ctx context.Context) {
 	}
 	partitions := b.stats.partitions()
 	for _, d := range statistics {
-		// The zeros of another partition mean nothing: the server may not have loaded it yet.
+		// Another partition is not seeded from counts of zero, because the server may not have loaded it yet.
 		i, ok := search(partitions, int64(d.Id))
 		if ok && (partitions[i] == b || d.MessagesCount > 0 && d.SizeBytes > 0 && !partitions[i].Sizes.swapSeeded(true)) {
 			partitions[i].Sizes.addStatistics(&d)
@@ -145,7 +149,8 @@ func (s *Sizes) Seed(ctx context.Context) {
 	}
 }
 
-// statistics returns those of all partitions. The last ones will do if they have all that is known of this one.
+// statistics returns the statistics of all the topic's partitions. It reuses the last response if that includes all
+// known messages of this partition. If another reader is requesting them, it waits for that first.
 func (t *Tracker) statistics(ctx context.Context) ([]iggcon.PartitionContract, error) {
 	stats := t.stats
 	if stats.seeding.TryLock() {

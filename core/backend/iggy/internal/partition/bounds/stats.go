@@ -18,22 +18,21 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/message"
 )
 
-// Iggy counts the messages of each topic and partition in memory. These statistics can confirm
-// known bounds, but they never replace them. They are zero for a partition that is still loading,
-// and they include messages that are still being written and that a kill of the server would
-// lose. A poll waits for both.
+// This file makes the poller's check of one topic (see poller.go). Iggy counts the messages of each topic and
+// partition in memory. These statistics can confirm a known bound or raise a doubt about it, but they never set a
+// bound, for two reasons. They are zero for a partition that is still loading. And they include messages that are
+// still being written, which a kill of the server would lose. A poll waits for the loading and for the write.
 
 const (
-	// A sweep of a topic doubts one partition, and one more for each sweepShare, up to maxSwept.
+	// Each sweep of a topic looks at one partition, plus one for every sweepShare that the topic has, up to maxSwept.
 	sweepShare = 200
 	maxSwept   = 10
-	// A sweep doubts a bound from the age of sweepAge. The start gets that again for each sweepBytes
-	// of the first message.
+	// A sweep doubts a bound whose last poll is at least sweepAge old. For the start, see startIsOld.
 	sweepAge   = 10 * logstart.MinTTL
 	sweepBytes = 1 << 10
-	// descriptionBytes is about the size of a partition's description.
+	// descriptionBytes is about the size of one partition in the topic statistics.
 	descriptionBytes = 40
-	// MinMisses is the least number of polls for bounds that a description replaces.
+	// MinMisses is the least number of polls for bounds after which readers request the topic statistics; see misses.
 	MinMisses = 8
 )
 
@@ -44,9 +43,9 @@ type Stats struct {
 	poller  *Poller
 	tracked atomic.Pointer[[]*Tracker]
 
-	// followed is true while the poller checks the topic. used tells it that there was a reader.
+	// followed is true while the poller checks the topic. Readers set used, and the poller clears it in each round.
 	followed, used atomic.Bool
-	// reached tells it that a reader was at the end of a partition.
+	// reached is like used, for readers that were at the end of a partition.
 	reached atomic.Bool
 	// current is true if the topic is followed and its last check succeeded.
 	current atomic.Bool
@@ -55,32 +54,34 @@ type Stats struct {
 	// checkedAt is when the last successful check began, or nil.
 	checkedAt atomic.Pointer[time.Time]
 	misses    misses
-	// statistics are those of the partitions in the last description, or nil.
+	// statistics holds the partitions of the last topic statistics, or nil.
 	statistics atomic.Pointer[[]iggcon.PartitionContract]
 	seeding    part.Mutex // held while a reader requests them for its Sizes
 
-	// These belong to the poller.
+	// Only the poller's goroutine uses these fields. reachedAt is when it last found reached set, and sweptTo is the
+	// last partition that a sweep has looked at.
 	reachedAt time.Time
 	sweptTo   int
-	swept     bool // the next check must describe the topic
+	swept     bool // the next check must request the topic statistics
 
 	// mu is held during a check, and guards the rest.
 	mu part.Mutex
-	// askedAt is when the last description for a reader began.
+	// askedAt is when describeAfter last began a request for a reader.
 	askedAt time.Time
-	// described is the topic in the last description, and listed in the last response of any kind.
+	// described has the topic's totals from its last statistics. listed has the latest totals, from those or a
+	// listing.
 	described, listed iggcon.Topic
-	generation        uint64 // of the driver, before the description
-	// reports has one element for each of reported.
+	generation        uint64 // the driver's generation before the last statistics were requested
+	// reports[i] is what the last statistics said about the partition reported[i].
 	reports  []report
 	reported []*Tracker
 	// settled is true if no partition is waiting for a poll.
 	settled bool
-	// unexplained is true if a report is. The topic is then described in every check.
+	// unexplained is true if any report is Unexplained. Every check then requests the topic statistics.
 	unexplained bool
 }
 
-// report is what a description says about a partition.
+// report is what the topic statistics say about one partition.
 type report struct {
 	logend.Report
 	// removed is the number of offsets below the end that have no message. It is the log start
@@ -89,7 +90,7 @@ type report struct {
 	bytes   uint64
 }
 
-// missing is the report of a partition that a description lacks, or whose numbers make no sense.
+// missing is the report for a partition that the statistics lack, or whose numbers make no sense.
 var missing = report{Report: logend.Report{Unexplained: true}}
 
 // SetPartitions replaces the partitions, which are sorted by index. A deleted topic has none.
@@ -97,8 +98,9 @@ func (t *Stats) SetPartitions(partitions []*Tracker) { t.tracked.Store(&partitio
 
 func (t *Stats) partitions() []*Tracker { return *t.tracked.Load() }
 
-// AssumeEmpty gives the partitions of a new topic bounds that have expired, so that one description
-// can confirm them all. A sole writer would not wait for that.
+// AssumeEmpty spares a new topic with many partitions a poll for each. It records them as empty, but at a time so long
+// ago that those bounds have expired. One request for the statistics then confirms them all. With SoleWriter it does
+// nothing, because readers would use the assumed end without that confirmation.
 func (t *Stats) AssumeEmpty() {
 	if len(t.partitions()) < 2*MinMisses || t.StaleReads || t.SoleWriter {
 		return
@@ -112,13 +114,16 @@ func (t *Stats) AssumeEmpty() {
 	}
 }
 
-// search finds the one of a topic's partitions that has an index.
+// search finds the partition with an index in a list that is sorted by index.
 func search(partitions []*Tracker, index int64) (int, bool) {
 	return part.Search(partitions, index, func(b *Tracker) uint32 { return b.who.Index })
 }
 
-// keepFollowing reports whether the topic is in use, and stops following it otherwise. It clears
-// followed first, so that a concurrent Follow is either seen here or starts over.
+// keepFollowing reports whether the topic is still in use, and otherwise marks it as no longer followed.
+//
+// A reader may call Follow at the same time, which sets used and then reads followed. keepFollowing clears followed
+// and then reads used. So either it sees that reader, or the reader sees followed cleared, and registers the topic
+// again.
 func (t *Stats) keepFollowing() bool {
 	t.followed.Store(false)
 	keep := t.used.Load() || t.watched()
@@ -139,7 +144,7 @@ func (t *Stats) urgent(now time.Time) bool {
 	return !t.current.Load() || now.Sub(t.reachedAt) < Linger || t.watched()
 }
 
-// sweep makes the next check describe the topic, and doubts the next few partitions.
+// sweep makes the next check request the topic statistics, and doubts the old bounds of the next few partitions.
 func (t *Stats) sweep(now time.Time) {
 	t.swept = true
 	partitions := t.partitions()
@@ -149,9 +154,9 @@ func (t *Stats) sweep(now time.Time) {
 	}
 }
 
-// check doubts the partitions that have changed. listed is the topic in a list that was requested
-// at the given time, or nil. check reports whether a native client has written to a watched
-// partition.
+// check doubts the partitions that have changed. listed is the topic's entry in a listing that was requested at began,
+// or nil. If the gateway's own writes explain that entry, check needs no request. It reports whether a native client
+// has written to a watched partition.
 func (t *Stats) check(ctx context.Context, listed *iggcon.Topic, began time.Time) (native bool, err error) {
 	if err := t.mu.Lock(ctx); err != nil {
 		return false, err
@@ -173,7 +178,8 @@ func (t *Stats) check(ctx context.Context, listed *iggcon.Topic, began time.Time
 	return false, nil
 }
 
-// conclude ends a check of the poller. Without statistics, readers have to poll for themselves.
+// conclude records whether the poller's check has succeeded. After a failure, readers have to poll for themselves. So
+// the watchers are woken after each failure, and at the first success that follows.
 func (t *Stats) conclude(ok bool) {
 	t.current.Store(ok)
 	if !ok {
@@ -186,16 +192,17 @@ func (t *Stats) conclude(ok bool) {
 	}
 }
 
-// misses counts the polls for bounds that one description would have spared. Tools, metrics and
-// fetches ask for the bounds of all partitions, one after the other.
+// misses counts the recent polls for bounds that one request for the topic statistics would have made unnecessary.
+// Tools, metrics and fetches ask for the bounds of all partitions, one after the other. After the first few polls, it
+// is cheaper to confirm all remaining partitions at once.
 type misses struct {
 	mu    sync.Mutex
-	since time.Time // of the first
+	since time.Time // when the first counted poll was
 	count int
 }
 
-// add counts a poll for a bound that a description after a time would confirm. It reports whether
-// such polls have cost as much as a description.
+// add counts one poll for a bound that has to be confirmed after the time needed. The count restarts if it began
+// before then. add reports whether the counted polls have cost as much as a request for the statistics.
 func (m *misses) add(needed time.Time, partitions int) bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -206,7 +213,8 @@ func (m *misses) add(needed time.Time, partitions int) bool {
 	return partitions >= 2*MinMisses && m.count > max(MinMisses, partitions/requestCost)
 }
 
-// describeAfter describes the topic, unless a check or another reader's attempt has begun after a time.
+// describeAfter requests the topic statistics for a reader, unless a successful check or another reader's request has
+// begun after the time needed. It ignores errors, after which the reader polls.
 func (t *Stats) describeAfter(ctx context.Context, needed time.Time) {
 	backend.Waiting(ctx)
 	if t.mu.Lock(ctx) != nil {
@@ -220,7 +228,8 @@ func (t *Stats) describeAfter(ctx context.Context, needed time.Time) {
 	}
 }
 
-// explains reports whether a listed topic has only gained messages that the gateway knows of.
+// explains reports whether the topic's entry in a listing is unchanged, or has grown by exactly the messages that the
+// gateway knows of. Its statistics are then not needed.
 func (t *Stats) explains(listed *iggcon.Topic, partitions []*Tracker) bool {
 	switch {
 	case t.unexplained, !slices.Equal(t.reported, partitions), t.generation != t.Generation():
@@ -237,7 +246,8 @@ func (t *Stats) explains(listed *iggcon.Topic, partitions []*Tracker) bool {
 	return listed.MessagesCount == expected
 }
 
-// describe asks the server about each partition, and doubts those that have changed.
+// describe requests the topic statistics, and doubts the partitions that have changed. It reports whether a native
+// client has written to a watched partition. The caller holds mu.
 func (t *Stats) describe(ctx context.Context, partitions []*Tracker) (native bool, err error) {
 	began, generation := time.Now(), t.Generation()
 	known := make([]message.Position, len(partitions))
@@ -264,7 +274,8 @@ func (t *Stats) describe(ctx context.Context, partitions []*Tracker) (native boo
 		if j, ok := search(t.reported, int64(p.who.Index)); ok && t.reported[j] == p {
 			previous = t.reports[j]
 		}
-		// A node of a cluster may lag behind, but it does not go back.
+		// A log that is shorter than known may have lost records. In a cluster, the node may only lag, so there the
+		// end must also have moved back since the previous report.
 		if r.End < known[i] && (!t.StaleReads || r.End < previous.End) {
 			r.Unexplained = true
 		}
@@ -281,7 +292,7 @@ func (t *Stats) describe(ctx context.Context, partitions []*Tracker) (native boo
 	return native, nil
 }
 
-// reportOf interprets the description of a partition whose log is known to reach an end.
+// reportOf interprets the statistics of one partition. known is an end that its log is known to have reached.
 func reportOf(d *iggcon.PartitionContract, known message.Position) report {
 	if d.CurrentOffset >= math.MaxInt64 || d.MessagesCount > math.MaxInt64 {
 		return missing
@@ -293,6 +304,7 @@ func reportOf(d *iggcon.PartitionContract, known message.Position) report {
 	return report{Report: logend.Report{End: end}, removed: end - message.Position(d.MessagesCount), bytes: d.SizeBytes}
 }
 
+// reconcile compares each partition with its last report, and notes whether any still waits for a poll.
 func (t *Stats) reconcile(partitions []*Tracker) {
 	now := time.Now()
 	t.settled = true
@@ -302,8 +314,8 @@ func (t *Stats) reconcile(partitions []*Tracker) {
 	}
 }
 
-// confirmedAt returns when a bound was last known to be right: when it was polled, or at the
-// last check of the topic. It returns false if it is unknown, or was doubted since its poll.
+// confirmedAt returns when a bound was last known to be right: at its last poll, or at the last successful check of
+// the topic if that is later. ok is false if the bound has never been polled, or is doubted.
 func (t *Stats) confirmedAt(polledAt time.Time, doubted bool) (at time.Time, ok bool) {
 	if polledAt.IsZero() || doubted {
 		return polledAt, false

@@ -10,42 +10,44 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/format"
 )
 
-// A read that misses the cache loads a range of the log: it polls the messages, builds batches
-// from them and caches those. Other readers of the range wait for that load and share its result.
-// A reader that follows the log also starts loads ahead of itself.
+// This file fills the cache. A read that misses the cache "loads" a range of the log in three steps: it polls the
+// messages (poll), builds Kafka batches from them (build), and caches those (keep). Other readers of that range wait
+// for the load, and then find the batches in the cache. For a consumer that reads sequentially, the next range is
+// loaded in the background before it is requested (readAhead).
 
 const (
-	// maxPollCount limits the messages of a poll, whatever their size, and maxAheadCount those of a
-	// poll that serves several reads.
+	// maxPollCount limits the messages of a poll, however small they are. maxAheadCount is the limit for a poll ahead
+	// of a reader, which can serve several reads.
 	maxPollCount  = 10_000
 	maxAheadCount = 4 * maxPollCount
-	// maxPieces limits the rebuilt batches of such a poll.
+	// maxPieces limits the number of batches that are built from a poll ahead of a reader.
 	maxPieces = 256
-	// FillBytes limits a response that is larger than the batches that it is to fill.
+	// FillBytes limits a poll that is enlarged because its messages shrink when they become batches; see CountFor.
 	FillBytes = 2 << 20
-	// minRunBytes is the size in a response below which cached batches amid missing ones are polled
-	// again, because a second request would cost more.
+	// A poll stops before a run of cached batches only if their messages would take minRunBytes in the response. A
+	// shorter run is polled again, which is cheaper than a second request for what follows it.
 	minRunBytes = 128 << 10
-	// tailBursts is how many bursts of native messages the cache keeps for readers at the end, at least.
+	// A load is cached for the readers at the end only if tailBursts times the rest of the log would fit their part of
+	// the cache. That leaves room for several bursts of native messages.
 	tailBursts = 4
 	// MinPrefetchBudget is the smallest cache that has room for reading ahead.
 	MinPrefetchBudget = 8 << 20
 )
 
-// load is a range that is on its way into the cache.
+// load is a range of offsets, from first up to next, that is being loaded into the cache.
 type load struct {
 	first, next int64
 	// polled is closed when the server has responded, and done when the batches are cached.
 	polled, done chan struct{}
 }
 
-// loads are those of a partition that are in flight.
+// loads lists the loads of a partition that are in flight.
 type loads struct {
 	mu  sync.Mutex
 	all []*load
 }
 
-// find returns a load that has an offset, or nil.
+// find returns a load whose range includes offset, or nil.
 func (s *loads) find(offset int64) *load {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -59,8 +61,12 @@ func (s *loads) findLocked(offset int64) *load {
 	return nil
 }
 
-// begin returns a new load of a range, which ends at a later load or a run of cached batches. If shared is true
-// and another load has the first offset, it returns that one instead. If that offset is cached, it returns nil.
+// begin registers a load of the offsets from first up to next, and returns it with own set. The caller has to carry it
+// out and end it. The range is shortened so that it stops before another load, and before a long run of cached
+// batches.
+//
+// If first is cached by now, begin returns nil. If shared is true and another load includes first, begin returns that
+// load, and own is false.
 func (r *read) begin(first, next int64, shared bool) (_ *load, own bool) {
 	s := &r.p.loads
 	s.mu.Lock()
@@ -81,11 +87,12 @@ func (r *read) begin(first, next int64, shared bool) (_ *load, own bool) {
 	return l, true
 }
 
-// nextRun returns the first cached offset at which a poll of a range should end.
+// nextRun returns where a poll from first up to next should stop for a run of cached batches; see minRunBytes.
 func (r *read) nextRun(first, next int64) int64 {
 	return r.p.Cache.FindRun(r.view, first, next, r.p.offsetsIn(minRunBytes))
 }
 
+// end removes a load, and wakes the readers that wait for it.
 func (s *loads) end(l *load) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -93,11 +100,11 @@ func (s *loads) end(l *load) {
 	close(l.done)
 }
 
-// polled is the messages of a load.
+// polled is the response to a load's poll.
 type polled struct {
 	driver.Polled
 	next       int64 // the offset after what it covers; see format.Loader
-	generation int   // of the cache
+	generation int   // the cache's generation before the poll, which shows whether it has been cleared since
 }
 
 // poll is the first step of a load. It may pass over the gaps that begin before until.
@@ -108,21 +115,22 @@ func (p *Reader) poll(ctx context.Context, l *load, until int64) (response polle
 	return response, err
 }
 
-// build returns the batches of polled messages, for a reader at the offset from that has room for
-// the given bytes. It releases the messages.
+// build is the second step of a load. It turns the messages into batches that suit a reader at offset from, with room
+// bytes left in its response. It releases the messages.
 func (r *read) build(ctx context.Context, response polled, from int64, room int) ([]batchcache.Batch, error) {
 	defer response.Release()
 	return r.p.Format.Build(ctx, response.Messages, format.Want{From: from, Room: room, View: r.view, History: r.history})
 }
 
-// keep is the last step of a load. A reader has got the offsets before taken.
+// keep is the last step of a load, and caches the batches. Each gets a class, by which the cache decides what to
+// evict: it is at the tail of the log, behind its reader, or ahead of it. The reader has got the offsets before taken.
 func (r *read) keep(response polled, batches []batchcache.Batch, taken int64) {
 	p := r.p
 	tailed, nearEnd := p.tailed.Load(), p.fitsTail(tailBursts*(r.end-response.next))
 	for i := range batches {
 		switch b := &batches[i]; {
 		case tailed > 0 && batches[0].BaseOffset >= tailed-1 && nearEnd:
-			b.Class = batchcache.Tail // it has arrived since a reader was at the end
+			b.Class = batchcache.Tail // these batches were appended after a reader had reached the end
 		case b.BaseOffset < taken:
 			b.Class = batchcache.Behind
 		default:
@@ -137,15 +145,17 @@ func (r *read) keep(response polled, batches []batchcache.Batch, taken int64) {
 	}
 }
 
-// readAhead starts a load in the background, unless the cache and the loads in flight have the
-// offsets from first up to wanted. A read that continues no other is usually a single one.
+// readAhead starts a load in the background, unless all offsets from first up to wanted are cached or being loaded. It
+// does so only if the offset before this read is cached, which suggests a consumer that reads sequentially. A read
+// that does not continue an earlier one is seldom followed by another.
 func (r *read) readAhead(first, wanted int64) {
 	p := r.p
 	if first >= r.end || first < r.view.Compacted.Base().Cut || p.all.Budget() < MinPrefetchBudget || !p.Cache.Has(r.view, r.req.Offset-1) {
 		return
 	}
 	first, until := r.firstMissing(first, wanted)
-	if first >= until || !p.Format.Located(first) { // the end of a load in flight is only an estimate
+	// If first is the end of a load in flight, it is only an estimate, and finding its batch could take a search.
+	if first >= until || !p.Format.Located(first) {
 		return
 	}
 	count := r.aheadCount(until - first)
@@ -162,7 +172,7 @@ func (r *read) readAhead(first, wanted int64) {
 		defer p.loads.end(l)
 		defer p.prefetches.Release(1)
 		defer unreserve()
-		// The read that needs the range deals with an error.
+		// An error is dropped. The read that needs these offsets polls them again, and handles its own.
 		if response, err := p.poll(ctx, l, l.next); err == nil {
 			batches, _ := r.build(ctx, response, first, r.req.MaxBytes)
 			unreserve()
@@ -170,12 +180,12 @@ func (r *read) readAhead(first, wanted int64) {
 		}
 	}
 	if !p.Tasks.Go(run) {
-		run(p.Tasks.Context()) // which has ended, so it only cleans up
+		run(p.Tasks.Context()) // this context has ended, so run only cleans up
 	}
 }
 
-// firstMissing returns the first offset from at on that is neither cached nor being loaded, and
-// where a poll from there has to end. At limit it gives up, and the range is empty.
+// firstMissing returns the first visible offset from at on that is neither cached nor being loaded, and where a poll
+// from there has to end. If there is no such offset before limit, first equals until.
 func (r *read) firstMissing(at, limit int64) (first, until int64) {
 	if s := r.p.Bounds.Snapshot(); s.Sending {
 		limit = min(limit, s.SendBase) // the writer is about to cache the rest
@@ -184,7 +194,9 @@ func (r *read) firstMissing(at, limit int64) (first, until int64) {
 		if at, until = r.p.Format.SkipGaps(r.view.Compacted.NextVisible(at)); at >= min(limit, r.end) {
 			return at, at
 		}
-		if l := r.p.loads.find(at); l != nil { // first, because a load ends after it has filled the cache
+		// Check the loads before the cache. A load fills the cache before it ends, so in this order one of the two
+		// checks finds its offsets.
+		if l := r.p.loads.find(at); l != nil {
 			at = l.next
 		} else if cached, next := r.p.Cache.Find(r.view, at); cached <= at {
 			at = next
@@ -199,12 +211,13 @@ func (r *read) firstMissing(at, limit int64) (first, until int64) {
 func (r *read) aheadCount(available int64) int64 {
 	p := r.p
 	needed := int64(p.CountFor(r.req.MaxBytes, available))
-	// A reader with little room must not leave thousands of tiny batches to the others.
+	// A larger poll than the next read needs is more efficient. But the batches are sized for this reader, so one with
+	// a small MaxBytes must not fill the cache with thousands of tiny batches.
 	efficient := min(p.offsetsIn(min(p.PollBytes, maxPieces*int64(format.PieceBytes(r.req.MaxBytes)))), p.offsetsOf(maxAheadCount), available)
 	fits := p.all.AheadRoom() / 2 / p.offsetSize()
 	count := max(needed, efficient)
 	for count > max(fits, 0) {
-		count /= 2 // polls of few different sizes can reuse each other's buffers
+		count /= 2 // halving keeps the number of different sizes small, so that polls can reuse buffers
 	}
 	if 2*count < needed-1 {
 		return 0
@@ -212,8 +225,9 @@ func (r *read) aheadCount(available int64) int64 {
 	return count
 }
 
-// CountFor returns how many of the available offsets fill the given bytes of batches. A
-// small or compressed record takes much less there than in a response.
+// CountFor returns how many offsets to poll, at most available, to get that many bytes of batches. A small or
+// compressible record takes far fewer bytes in a batch than as a message. The count is raised for that, as long as
+// Iggy's response stays within FillBytes.
 func (p *Reader) CountFor(bytes int, available int64) int {
 	count := p.pollCount(bytes, p.Format.OffsetSize(), available)
 	if batched := p.Sizes.BatchedSize(); batched > 0 {
@@ -227,8 +241,8 @@ func (p *Reader) pollCount(bytes int, meanSize float64, available int64) int {
 	return int(min(float64(bytes)/meanSize, float64(p.offsetsOf(maxPollCount)), float64(available)))
 }
 
-// offsetsIn returns how many offsets fit a response of the given size. The result stays well
-// below the size limit, because a response above it costs the connection.
+// offsetsIn returns how many offsets fit into a response of that many bytes. It uses at most half of MaxReplyBytes,
+// because the driver closes the connection if a response exceeds that limit.
 func (p *Reader) offsetsIn(bytes int64) int64 {
 	return int64(float64(min(bytes, p.MaxReplyBytes/2)) / p.Format.OffsetSize())
 }

@@ -1,4 +1,8 @@
-// Package reader serves the reads of a partition, and its queries for offsets.
+// Package reader serves the reads of a partition (read.go and load.go), its lookups by timestamp (times.go), and the
+// queries for its bounds and leader epochs (reader.go).
+//
+// It works with Kafka offsets, which the partition's format.Format translates into Iggy's positions. Package bounds
+// remembers where the log starts and ends, and says when that has to be polled again.
 package reader
 
 import (
@@ -29,8 +33,10 @@ import (
 // Shared is what the readers of all partitions have in common.
 type Shared struct {
 	part.Config
+	// all is the cache of all partitions, of which each Reader has its share in Deps.Cache.
 	all *batchcache.Cache
-	// The loads ahead of readers are limited in number, and reserve their bytes in the cache.
+	// prefetches limits the number of loads that run ahead of readers, and searches the memory of lookups by
+	// timestamp.
 	prefetches *semaphore.Weighted
 	searches   *timesearch.Memory
 }
@@ -69,14 +75,14 @@ type Deps struct {
 	Txns      *txn.Index
 	Cache     *batchcache.Partition
 	Tasks     *tasks.Group
-	PollBytes int64 // the server's capability
+	PollBytes int64 // see driver.Capabilities.PollBytes
 }
 
 // Reader serves the reads and queries of a partition. It is safe for concurrent use.
 type Reader struct {
 	Deps
 	loads loads
-	// tailed is 1 more than the latest log end offset that a reader has reached, or 0.
+	// tailed is 1 + the log end offset at which a reader last was, or 0 if no reader has reached the end.
 	tailed  atomic.Int64
 	probing part.Mutex // held while a reader refreshes the bounds
 }
@@ -84,13 +90,15 @@ type Reader struct {
 // New returns a partition's reader.
 func New(d Deps) *Reader { return &Reader{Deps: d, probing: part.NewMutex()} }
 
+// view returns the current state that decides how batches are built. A read keeps one view throughout.
 func (p *Reader) view() batchcache.View {
 	return batchcache.View{Compacted: p.Hidden.Compaction.Load(), LogAppendTime: p.Partition.LogAppendTime()}
 }
 
-// overtaken reports whether a rewrite has replaced the base since a view was taken. The reader has to
-// start again then, because what it has found missing is in the new base. It returns an error if
-// segments are missing for another reason, which the partition's next request finds out.
+// overtaken reports whether a rewrite has replaced the base since view v was taken. The rewrite deletes segments, so
+// the caller may have missed records that are now in the new base, and has to start again. If the base is the same but
+// segments after it are gone, overtaken returns a retriable error. The partition's next request then examines that
+// loss.
 func (p *Reader) overtaken(v batchcache.View) (bool, error) {
 	s := p.Bounds.Snapshot()
 	switch b := p.Hidden.Base(); {
@@ -112,7 +120,8 @@ func (p *Reader) DropCachedRecords() {
 
 // Available implements backend.Logs.
 func (p *Reader) Available(ctx context.Context, offset, limit int64) (int64, backend.Bounds, error) {
-	// Also for a consumer that lags. Each of its fetches counts all partitions, however few it has room for.
+	// The poller follows the topic even for a consumer that lags. Each Fetch calls Available for all its partitions,
+	// however few it has room to read, and should not have to poll the bounds of each.
 	p.Stats.Follow()
 	b, err := p.boundsAround(ctx, offset, p.Bounds.CountedAt(offset))
 	if err != nil || offset == b.End || limit <= 0 {
@@ -121,7 +130,8 @@ func (p *Reader) Available(ctx context.Context, offset, limit int64) (int64, bac
 	readable, _ := p.Format.SkipGaps(p.Hidden.Compaction.Load().NextVisible(offset))
 	size := p.Format.OffsetSize()
 	n := p.Cache.EstimateBytes(readable, b.End, size, limit)
-	// A read gets no more room than this, and needs it for whole messages.
+	// The caller gives the read no more room than the estimate. In the batch format, a message holds many offsets, and
+	// is read whole. So the estimate for uncached offsets includes the rest of a message.
 	if rest := int64(p.Sizes.Mean() - size); rest > 0 && n < limit && readable < b.End && !p.Cache.Has(p.view(), readable) {
 		n += rest
 	}
@@ -136,8 +146,9 @@ func (p *Reader) CurrentBounds(ctx context.Context) (backend.Bounds, error) {
 	return p.boundsFor(ctx, bounds.PastEnd, storage.Arrival(ctx))
 }
 
-// boundsFor returns bounds that are recent enough for a reader at the offset, which has asked at a time.
-// That is the arrival of its request, except for a fetch, which waits for changes.
+// boundsFor returns bounds that are recent enough for a reader at offset. It renews them if necessary, from the topic
+// statistics or with a poll. Their age is measured at asked. That is the arrival of the request, except for a Fetch,
+// which waits for changes.
 func (p *Reader) boundsFor(ctx context.Context, offset int64, asked time.Time) (backend.Bounds, error) {
 	b, startOK, endOK, err := p.Bounds.Freshness(offset, asked)
 	if offset == b.End {
@@ -152,7 +163,7 @@ func (p *Reader) boundsFor(ctx context.Context, offset int64, asked time.Time) (
 	defer p.probing.Unlock()
 	ctx = driver.WithCause(ctx, driver.CauseBounds)
 	p.Bounds.Confirm(ctx, offset, asked)
-	// A description or another caller may have refreshed them meanwhile.
+	// Confirm, or a caller that held the lock before, may have renewed the bounds.
 	b, startOK, endOK, err = p.Bounds.Freshness(offset, asked)
 	switch {
 	case err != nil || startOK && endOK:
@@ -165,16 +176,17 @@ func (p *Reader) boundsFor(ctx context.Context, offset int64, asked time.Time) (
 	if err == nil {
 		err = p.Format.Refresh(ctx)
 	}
-	if err != nil && (!stored.IsHoleError(err) || offset >= p.Bounds.Visible().End) { // a hole hides only the end
+	// If a hole leaves the end offset unknown, a reader before the hole is still served.
+	if err != nil && (!stored.IsHoleError(err) || offset >= p.Bounds.Visible().End) {
 		return backend.Bounds{}, cmp.Or(p.Partition.WhyReleased(), err)
 	}
 	b, _, _, err = p.Bounds.Freshness(offset, asked)
 	return b, err
 }
 
-// boundsAround is boundsFor, and checks that the offset is in range. While Iggy is
-// unreachable it returns the last known bounds if the offset is cached, because a cached
-// batch has been stored.
+// boundsAround is like boundsFor, but also checks that offset is in range, and notes readers at or near the end for
+// the cache. While Iggy is unreachable, a cached offset is served with the last known bounds. That is safe, because
+// only stored batches are cached.
 func (p *Reader) boundsAround(ctx context.Context, offset int64, asked time.Time) (backend.Bounds, error) {
 	b, err := p.boundsFor(ctx, offset, asked)
 	if errors.Is(err, backend.ErrUnavailable) {
@@ -199,9 +211,10 @@ func (p *Reader) boundsAround(ctx context.Context, offset int64, asked time.Time
 // for the part of the cache that such readers can count on.
 func (p *Reader) fitsTail(n int64) bool { return n <= p.all.Budget()/2/p.offsetSize() }
 
+// offsetSize returns the mean number of bytes that an offset takes in a poll's response.
 func (p *Reader) offsetSize() int64 { return int64(p.Format.OffsetSize()) }
 
-// offsetsOf returns about how many offsets a number of messages have, and at least one for each.
+// offsetsOf estimates how many offsets that many messages hold. It counts at least one for each message.
 func (p *Reader) offsetsOf(messages int64) int64 {
 	return messages * max(1, int64(p.Sizes.Mean()/p.Format.OffsetSize()))
 }
@@ -221,7 +234,9 @@ func (p *Reader) EpochAt(ctx context.Context, offset int64) (int32, error) {
 // EpochEnd implements backend.LeaderEpochs.
 func (p *Reader) EpochEnd(ctx context.Context, epoch int32) (backend.EpochEnd, error) {
 	b, err := p.CurrentBounds(ctx)
-	if stored.IsHoleError(err) { // a consumer has to get past this check, and would take a low end for a truncation
+	// If a hole leaves the end offset unknown, the consumer still needs a response to read up to the hole. It would
+	// take an end that is too low for a truncation, so it gets UnknownEnd.
+	if stored.IsHoleError(err) {
 		b = backend.Bounds{Start: p.Bounds.Visible().Start, End: backend.UnknownEnd}
 	} else if err != nil {
 		return backend.EpochEnd{}, err

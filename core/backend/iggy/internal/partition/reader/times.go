@@ -16,6 +16,11 @@ import (
 	"github.com/iggykafka/gateway/internal/storage/timesearch"
 )
 
+// This file answers ListOffsets by timestamp. Iggy can only find a message by the time at which it appended it,
+// whereas Kafka searches the timestamps that producers have set. The partition's skew (bounds.Skew) says how far a
+// timestamp can be ahead of its append time. With a skew of 10 s, a record with a timestamp of 12:00:00 or later was
+// appended at 11:59:50 or later. So a lookup asks Iggy for that earlier time, and scans forwards from there.
+
 const (
 	// firstLookupCount is the count of a lookup's first poll, which is usually enough.
 	firstLookupCount = 64
@@ -56,6 +61,7 @@ func (p *Reader) FindMaxTime(ctx context.Context) (backend.Found, error) {
 	})
 }
 
+// lookUp runs find on the current bounds. It starts again if a rewrite or retention has deleted records meanwhile.
 func (p *Reader) lookUp(ctx context.Context, find func(*timeLookup) (backend.Found, error)) (found backend.Found, err error) {
 	memory := p.searches.Of(p.Partition.ID)
 	// A lookup holds the response of one poll at a time.
@@ -65,7 +71,8 @@ func (p *Reader) lookUp(ctx context.Context, find func(*timeLookup) (backend.Fou
 	}
 	defer response.Release()
 	for range lookupTries {
-		// The stored skew does not cover native clients and earlier releases.
+		// The stored skew does not cover the records of native clients and of earlier releases, so allow for a
+		// minimum.
 		skew := max(p.Skew.Get(), bounds.AssumedSkew+p.Clock.ServerBehindMs())
 		l := &timeLookup{p: p, memory: memory, skew: skew, view: p.view()}
 		l.Bounds, err = p.CurrentBounds(ctx)
@@ -93,7 +100,7 @@ func (p *Reader) lookUp(ctx context.Context, find func(*timeLookup) (backend.Fou
 
 var errRewritten = fmt.Errorf("%w: the partition was rewritten during the lookup", backend.ErrUnavailable)
 
-// prepare divides the offsets between the base and the log.
+// prepare divides the offsets between the base and the log, and finds the positions of the log's part.
 func (l *timeLookup) prepare(ctx context.Context) (err error) {
 	state := l.view.Compacted
 	if cut := state.Base().Cut; l.Start < cut {
@@ -102,22 +109,23 @@ func (l *timeLookup) prepare(ctx context.Context) (err error) {
 			return err
 		}
 	}
-	l.Start = min(state.NextVisible(l.Start), l.End) // Iggy may not store what is before
+	l.Start = min(state.NextVisible(l.Start), l.End) // Iggy may have deleted the hidden offsets
 	l.span, err = format.Span(ctx, l.p.Format, l.Start, l.End)
 	return err
 }
 
-// timeLookup searches for timestamps within the bounds of a log.
+// timeLookup is the state of one attempt to look up a timestamp.
 type timeLookup struct {
 	p      *Reader
 	memory timesearch.Partition
+	// Bounds are the offsets to search in the log.
 	backend.Bounds
-	// base has the offsets from baseStart up to those bounds, or is nil.
+	// base holds the offsets from baseStart up to Bounds.Start. It is nil if the log has all offsets.
 	base      *base.View
 	baseStart int64
-	// unknownEnd is the error of a hole that follows the bounds, or nil.
+	// unknownEnd is the error of a hole after Bounds.End, or nil. The hole may contain the record that is wanted.
 	unknownEnd error
-	span       bounds.Extent // the positions of those offsets
+	span       bounds.Extent // the positions of the offsets in Bounds
 	skew       int64
 	view       batchcache.View
 	// least is the lowest timestamp that a scan has to visit.
@@ -145,18 +153,19 @@ func (l *timeLookup) atLeast(ctx context.Context, ms int64) (backend.Found, erro
 	return found, err
 }
 
-// skipBelow narrows the span to where a timestamp of at least ms can be.
+// skipBelow advances the start of l.span past the messages that the format knows to have only timestamps below ms.
 func (l *timeLookup) skipBelow(ctx context.Context, ms int64) error {
 	floor, err := l.p.Format.TimeFloor(ctx, ms)
 	l.span.Start = min(max(l.span.Start, floor), l.span.End)
 	return err
 }
 
-// firstCount returns the messages of about firstLookupCount records.
+// firstCount returns the number of messages that hold about firstLookupCount records.
 func (l *timeLookup) firstCount() int64 { return max(1, firstLookupCount/l.p.offsetsOf(1)) }
 
-// largest finds the first record with the largest timestamp. It searches backwards, until
-// the append times are more than the skew below the largest timestamp so far.
+// largest finds the first record with the largest timestamp. It scans growing chunks from the end of the log
+// backwards. It stops once the append times are more than the skew below the largest timestamp so far, because no
+// earlier record can then reach that timestamp.
 func (l *timeLookup) largest(ctx context.Context) (backend.Found, error) {
 	found := NotFound
 	for high, count := l.span.End, l.firstCount(); high > l.span.Start; count = min(4*count, maxPollCount) {
@@ -205,7 +214,7 @@ func (l *timeLookup) scan(ctx context.Context, at, end message.Position, count i
 		for i := range response.Messages {
 			m = &response.Messages[i]
 			if first, _, ok := l.p.Format.Offsets(m); ok && i == 0 {
-				hidden = l.view.Compacted.Cursor(first) // which is faster than to advance it
+				hidden = l.view.Compacted.Cursor(first) // a new cursor is faster than advancing the old one
 			}
 			if more, err := l.p.Format.Times(ctx, l.memory, m, l.view, l.least, visitVisible); !more {
 				return err

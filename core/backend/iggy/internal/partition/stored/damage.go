@@ -17,7 +17,12 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/message"
 )
 
-// errOmitted is why an offset is skipped that the server omits without an error.
+// This file handles messages that are damaged on Iggy's disk. The server may reject every poll that includes such a
+// message (the offset is "unreadable"), or leave the message out of a response (the offset is "omitted"). Consumers
+// would wait there for ever, so the offset is found and added to the partition's gaps, which readers skip. holes.go
+// handles a third symptom, the failed read.
+
+// errOmitted is the cause that is logged when an omitted offset is skipped.
 var errOmitted = errors.New("the server omits it from its responses")
 
 // Salvager is the part of driver.TornWrites that readers use.
@@ -27,20 +32,20 @@ type Salvager interface {
 
 // Damage deals with offsets that the server cannot read, or omits from its responses.
 //
-// Invariant: it declares an offset missing only if a later message is readable. Anything else
-// may still appear, so readers wait before it: that is a TornTail.
+// Invariant: an offset is skipped only if a later message is readable. Damaged offsets at the very end of the log may
+// still get a message, so readers get a TornTail error there, and wait.
 type Damage struct {
 	Partition     *part.Identity
 	Hidden        *bounds.Hidden
 	IggyLog       *Log
 	Salvager      Salvager
-	SparseOffsets bool // the server's capability
-	// FailedReads gets the failed reads that the server does not report as such.
+	SparseOffsets bool // see driver.Capabilities.SparseOffsets
+	// FailedReads counts the cases in which the server returns no messages and no error, although it should have some.
 	FailedReads *FailedReads
-	Skipped     *atomic.Int64 // counts messages
+	Skipped     *atomic.Int64 // counts the skipped messages
 }
 
-// Skip makes readers pass over unreadable offsets. It counts and logs them once.
+// Skip makes readers pass over unreadable offsets. A range that is skipped already is not counted or logged again.
 func (d *Damage) Skip(r gaps.Range, cause error) {
 	if !d.Hidden.Gaps.AddMissing(r) {
 		return
@@ -50,11 +55,12 @@ func (d *Damage) Skip(r gaps.Range, cause error) {
 		zap.Int64("first", int64(r.First)), zap.Int64("last", int64(r.Next-1)), zap.Error(cause))
 }
 
-// isolateUnreadable bisects a range that cannot be polled, down to its first unreadable
-// offset. It salvages that message, or else skips it if a later one is readable. If neither
-// half fails, the error was temporary.
+// isolateUnreadable is called after the server has rejected a poll of r as unreadable. It bisects r to find the first
+// unreadable offset, and subtracts its polls from budget. If the driver can salvage the message there, ok is true.
+// Otherwise the offset is skipped, or the error is a TornTail. If both halves of a range can be polled, the rejection
+// was temporary, and nothing is changed.
 func (d *Damage) isolateUnreadable(ctx context.Context, r gaps.Range, budget *int) (salvaged message.Message, ok bool, err error) {
-	// try returns the server's error as unreadable, and any other as err.
+	// try polls a range. It returns the error as unreadable if it means damage, and as err otherwise.
 	try := func(first, next message.Position) (unreadable, err error) {
 		*budget--
 		_, err = d.IggyLog.PollAt(ctx, first, int64(next-first))
@@ -62,7 +68,7 @@ func (d *Damage) isolateUnreadable(ctx context.Context, r gaps.Range, budget *in
 		case driver.Unreadable(err):
 			return err, nil
 		case errors.Is(err, driver.ErrReplyTooLarge):
-			return nil, nil // so the server could read it
+			return nil, nil // the server has read the messages, so they are not damaged
 		}
 		return nil, err
 	}
@@ -96,7 +102,8 @@ func (d *Damage) isolateUnreadable(ctx context.Context, r gaps.Range, budget *in
 	return salvaged, ok, err
 }
 
-// skipIfFollowed skips an unreadable offset, or returns a TornTail.
+// skipIfFollowed skips the unreadable offsets r if it finds a readable message after them. Otherwise it returns a
+// TornTail.
 func (d *Damage) skipIfFollowed(ctx context.Context, r gaps.Range, cause error) error {
 	if err := d.IggyLog.PollEnd(ctx); err != nil {
 		return err
@@ -117,10 +124,15 @@ func (d *Damage) skipIfFollowed(ctx context.Context, r gaps.Range, cause error) 
 	return nil
 }
 
-// explainOmission handles a response that lacks the requested offset, although the log ends
-// after it. later are the messages that it has instead. Retention may have moved the start,
-// the log may have a gap, or the server may omit the message. An omitted offset is skipped
-// only if that lasts, and if a later message is present. Until then there are no messages.
+// explainOmission handles a response that lacks the requested offset at, although the log ends after that offset.
+// later holds the messages that came instead. There are three explanations:
+//
+//   - Retention has deleted the offset. The error is then backend.ErrOffsetOutOfRange.
+//   - The server never assigned the offset. The gap is recorded, and skipped is true.
+//   - The server omits a damaged message. The offset is skipped only once the omission has lasted for a while, and
+//     only if a later message is present. Until then, the result is empty.
+//
+// If a smaller poll does return the offset, the result is the messages of that poll.
 func (d *Damage) explainOmission(ctx context.Context, at, until message.Position, later []message.Message) (messages []message.Message, skipped bool, err error) {
 	b, err := d.IggyLog.PollStartAndEnd(ctx)
 	if err != nil {
@@ -133,7 +145,8 @@ func (d *Damage) explainOmission(ctx context.Context, at, until message.Position
 		skipped, err = d.skipUnassigned(ctx, at, b, later)
 		return nil, skipped, err
 	}
-	// One message of a failed write makes the server return nothing for the whole range.
+	// One message of a failed write makes the server return nothing for a whole range. The message at the offset may
+	// be intact, so poll for two messages, and then for one.
 	later = Between(later, at, until)
 	for count := int64(2); count > 0 && len(later) == 0; count-- {
 		polled, err := d.IggyLog.PollAt(ctx, at, count)
@@ -154,6 +167,7 @@ func (d *Damage) explainOmission(ctx context.Context, at, until message.Position
 	if next, err = d.nextPresent(ctx, at, next); err != nil {
 		return nil, false, err
 	}
+	// If no later message has been seen so far, look for one beyond the requested range.
 	if next == until && len(later) == 0 {
 		present, err := d.nextPresent(ctx, until-1, b.End)
 		if err != nil {
@@ -167,7 +181,7 @@ func (d *Damage) explainOmission(ctx context.Context, at, until message.Position
 	return nil, true, nil
 }
 
-// nextPresent returns the first offset after a missing one that has a message, or at most next.
+// nextPresent bisects for the first offset after missing that has a message. It returns next if there is none before.
 func (d *Damage) nextPresent(ctx context.Context, missing, next message.Position) (message.Position, error) {
 	for missing+1 < next {
 		middle := missing + (next-missing)/2
@@ -196,7 +210,8 @@ func (d *Damage) skipUnassigned(ctx context.Context, at message.Position, b boun
 	if len(later) == 0 {
 		return false, d.failedRead() // only a later message proves a gap
 	}
-	// Search backwards in steps that double, then by halves.
+	// The gap ends at later[0], but may begin before at. Search backwards for its beginning, in steps that double, and
+	// then by bisection. The offsets from first on are known to be in the gap, and the search does not go below low.
 	low, first := b.Start, at
 	for step := message.Position(1); low < first; step = min(2*step, bounds.PastEnd/2) {
 		try := max(first-step, low+(first-low)/2)
@@ -217,14 +232,15 @@ func (d *Damage) skipUnassigned(ctx context.Context, at message.Position, b boun
 	return true, nil
 }
 
-// failedRead reports that the server returns nothing from an offset to the end of the log.
+// failedRead counts a failed read, and returns its error. It is for a server that returns nothing from some offset to
+// the end of the log.
 func (d *Damage) failedRead() error {
 	d.FailedReads.Record(d.Partition.IggyTopic, d.Partition.Index)
 	return driver.FailedRead(d.Partition.IggyTopic, d.Partition.Index)
 }
 
-// Salvage returns the message at an offset that polls reject, if the driver can find it.
-// An error says nothing about the message.
+// Salvage returns the message at an offset whose polls the server rejects, if the driver can get it in another way.
+// After an error, it is unknown whether the message exists.
 func (d *Damage) Salvage(ctx context.Context, offset message.Position) (m message.Message, ok bool, err error) {
 	m, ok, err = d.Salvager.Salvage(ctx, d.Partition.IggyTopic, d.Partition.Index, uint64(offset), uint64(d.IggyLog.Bounds.Positions().Start))
 	return m, ok, d.IggyLog.PollError(err)

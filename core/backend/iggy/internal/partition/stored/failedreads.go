@@ -20,7 +20,7 @@ import (
 // logInterval is the time between two log lines about one partition.
 const logInterval = time.Minute
 
-// FailedReads is safe for concurrent use.
+// FailedReads counts the failed reads of all partitions. It is safe for concurrent use.
 type FailedReads struct {
 	log   *zap.Logger
 	count atomic.Int64
@@ -52,6 +52,7 @@ func (r *FailedReads) Record(t driver.Topic, id uint32) {
 		zap.String("stream", t.Stream), zap.String("topic", t.Name), zap.Uint32("partition", id))
 }
 
+// due reports whether a partition's failure should be logged now, and if so notes the time.
 func (r *FailedReads) due(p failingPartition) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -65,12 +66,13 @@ func (r *FailedReads) due(p failingPartition) bool {
 
 type expectedKey struct{}
 
-// ExpectFailure returns a context for a poll whose failure is no news, and makes no reader wait.
+// ExpectFailure returns a context whose failed reads are neither counted nor logged. It is for polls whose failure is
+// already known, and makes no reader wait.
 func ExpectFailure(ctx context.Context) context.Context {
 	return context.WithValue(ctx, expectedKey{}, true)
 }
 
-// Watch returns a driver that records each driver.ErrFailedRead of d, unless it is Expected.
+// Watch wraps d so that each driver.ErrFailedRead of a poll is recorded, unless its context is from ExpectFailure.
 func (r *FailedReads) Watch(d driver.Driver) driver.Driver { return watched{d, r} }
 
 type watched struct {

@@ -12,11 +12,15 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/message"
 )
 
-// holeStepShare limits a step of the search for the end of a hole to that share of the hole so far.
-// Only a shorter run of intact messages between two damaged ones can be missed.
+// This file finds the extent of a hole: a run of messages that the server fails to read from its disk. The disk may
+// recover, so a new hole is "pending", and consumers wait before it. They skip it once it is "accepted", which means
+// that its records are given up. bounds.Holes keeps the list.
+
+// holeStepShare limits the steps of the search for a hole's end. After 160 failed positions, the search passes over
+// 160/16 = 10 without a poll. It can miss a shorter run of intact messages, which then counts as part of the hole.
 const holeStepShare = 16
 
-// HoleError is the driver.ErrFailedRead of a caller that needs the messages of a pending hole.
+// HoleError is the driver.ErrFailedRead that a caller gets if it needs the messages of a pending hole.
 type HoleError struct {
 	error
 	bounds.Hole
@@ -35,11 +39,11 @@ func (l *Log) HoleError(h bounds.Hole) error {
 	return HoleError{driver.FailedRead(l.Partition.IggyTopic, l.Partition.Index), h}
 }
 
-// Failed reports whether a poll has met a message that the server cannot read.
+// Failed reports whether a poll's error means that the server cannot read a message, in either of its two forms.
 func Failed(err error) bool { return driver.Unreadable(err) || errors.Is(err, driver.ErrFailedRead) }
 
-// send sends a poll. The start of the log is polled even if it is in an accepted hole, to notice when
-// it moves. Nobody needs to hear of that failure again.
+// send sends a poll. The start of the log is polled even if it lies in an accepted hole, to notice when it moves. Such
+// a poll is expected to fail, so a failure within an accepted hole is not counted or logged.
 func (l *Log) send(ctx context.Context, from iggcon.PollingStrategy, count uint32) (driver.Polled, error) {
 	if from.Kind == iggcon.POLLING_FIRST || from.Kind == iggcon.POLLING_OFFSET {
 		at := message.Position(min(from.Value, bounds.PastEnd))
@@ -67,13 +71,16 @@ func (poll PollFunc) Fails(ctx context.Context, at message.Position) (bool, erro
 	return false, err
 }
 
-// HoleAt returns the hole at a position whose poll has just failed. If the failure is not local to
-// some messages, or does not recur, it returns a driver.ErrFailedRead.
+// HoleAt returns the hole at a position whose poll has just failed. If the hole is new, HoleAt searches for its end,
+// and records it as pending. It returns a driver.ErrFailedRead instead if the server fails polls in general, or if the
+// position can be read now.
 func (l *Log) HoleAt(ctx context.Context, poll PollFunc, at message.Position) (bounds.Hole, error) {
 	if h, known := l.Hidden.Holes.At(at); known {
 		return h, nil
 	}
-	polled, err := poll(ctx, iggcon.OffsetPollingStrategy(math.MaxUint64), 1) // an overloaded server fails this one too
+	// This poll reads no message, and only shows the end. If it fails too, as on an overloaded server, nothing can be
+	// concluded about a hole.
+	polled, err := poll(ctx, iggcon.OffsetPollingStrategy(math.MaxUint64), 1)
 	if err != nil {
 		return bounds.Hole{}, err
 	}
@@ -81,7 +88,8 @@ func (l *Log) HoleAt(ctx context.Context, poll PollFunc, at message.Position) (b
 	if h, ok := l.Hidden.Holes.First(func(h bounds.Hole) bool { return h.Accepted && h.First > at }); ok {
 		end = min(end, h.First)
 	}
-	// Move on in growing steps until a message is readable, then bisect.
+	// failed is the last position that is known to fail, and next is the first that is known not to, or the end. Move
+	// forwards in growing steps until a message is readable, and then bisect.
 	failed, next := at-1, end
 	for failed+1 < next {
 		try := failed + (next-failed)/2
@@ -108,8 +116,9 @@ func (l *Log) HoleAt(ctx context.Context, poll PollFunc, at message.Position) (b
 	return h, nil
 }
 
-// startBeforeHole returns the start of a log whose first message the server fails to read. Polls below
-// the start fail too, so the last known start has to do: a higher one would hide those records.
+// startBeforeHole returns the start of a log whose first message the server fails to read. The real start cannot be
+// found then, because a poll below it means the first message, and fails too. So the result is the last known start. A
+// higher guess could hide records that come back when the disk recovers.
 func (l *Log) startBeforeHole(ctx context.Context) (message.Position, error) {
 	start := l.knownStart()
 	if err := l.PollEnd(ctx); err != nil {
@@ -122,7 +131,7 @@ func (l *Log) startBeforeHole(ctx context.Context) (message.Position, error) {
 	return start, err
 }
 
-// ScanAround is Scan, but it calls passed for each pending hole, and continues behind it.
+// ScanAround is like Scan, but does not fail at a pending hole. It calls passed with the hole, and continues after it.
 func (s *Scanner) ScanAround(ctx context.Context, from, to message.Position, visit func(*message.Message) (more bool), passed func(bounds.Hole)) error {
 	for {
 		err := s.Scan(ctx, from, to, visit)

@@ -1,9 +1,17 @@
-// Package stored reads a partition's messages from Iggy. Every poll is here: [Log] sends one and
-// reports its response to package bounds, [Scanner] reads a range, and [Damage] and [Log.HoleAt] get
-// past the messages that the server does not return.
+// Package stored reads the messages of a partition's log from Iggy. [Log] sends one poll, and reports what the
+// response shows to package bounds. [Scanner] reads a range with as many polls as that takes. [Damage] and
+// [Log.HoleAt] get past messages that the server does not return.
 //
-// It writes nothing, to Iggy or to the journal. Whatever has to do so because of a fault belongs in
-// package recovery.
+// Package logend defines position, end, floor and lineage. This package works with positions. Iggy calls them offsets,
+// and so do some comments here. It also uses these terms:
+//
+//	gap         positions that every reader skips, because they have no usable message
+//	hole        messages that the server fails to read, but may read again later; see holes.go
+//	torn tail   damaged positions that no readable message follows; see [TornTail]
+//	late write  a message that arrived after its send had been given up, and that a fence hides; see package fence
+//
+// The package writes nothing to Iggy or to the journal. Code that has to write because of a fault belongs in package
+// recovery.
 package stored
 
 import (
@@ -29,11 +37,11 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/message"
 )
 
-// ErrTruncatedMeanwhile means that a truncation was accepted while a poll was in flight.
-// The response may describe the log before that, or before what has been appended since.
+// ErrTruncatedMeanwhile means that the loss of the log's end was accepted while a request was in flight. The response
+// cannot be used, because it may describe the log as it was before.
 var ErrTruncatedMeanwhile = errors.New("the log was truncated during the request")
 
-// errBehind means that a server with stale reads shows less of a log than is known to exist.
+// errBehind means that a node of a cluster shows a shorter log than is known to exist, perhaps only because it lags.
 var errBehind = fmt.Errorf("%w: the Iggy server has not caught up", backend.ErrUnavailable)
 
 // Bounds is what a Log needs of a bounds.Tracker.
@@ -55,10 +63,7 @@ type Loss interface {
 	HandleRecreation(ctx context.Context, before logend.PollStart, recreated *driver.Recreated) error
 }
 
-// Log polls the log in Iggy, including the positions that readers do not see.
-//
-// Invariant: every response updates the bounds before its caller gets it. A response that shows
-// less than the log has reached, or another log, goes to Loss and never counts as the end.
+// Log polls a partition's log as Iggy stores it, including the positions that are hidden from readers.
 type Log struct {
 	Partition  *part.Identity
 	Server     driver.Storage
@@ -70,10 +75,10 @@ type Log struct {
 	Sizes      *bounds.Sizes
 	Loss       Loss
 
-	denied atomic.Bool // it has been logged that the server rejects polls
+	denied atomic.Bool // a rejected poll has been logged, and no poll has succeeded since
 }
 
-// PollAt is poll by offset.
+// PollAt polls count messages from a position on.
 func (l *Log) PollAt(ctx context.Context, at message.Position, count int64) (driver.Polled, error) {
 	return l.Poll(ctx, iggcon.OffsetPollingStrategy(uint64(at)), uint32(count))
 }
@@ -94,6 +99,8 @@ func (l *Log) Poll(ctx context.Context, from iggcon.PollingStrategy, count uint3
 	return polled, err
 }
 
+// pollSince sends a poll, and compares the response with before, which is what was known before the request. It polls
+// again if the partition turns out to have been recreated, or was truncated meanwhile.
 func (l *Log) pollSince(ctx context.Context, before logend.PollStart, from iggcon.PollingStrategy, count uint32) (driver.Polled, error) {
 	polled, err := l.send(ctx, from, count)
 	if recreated, ok := errors.AsType[*driver.Recreated](err); ok {
@@ -112,7 +119,7 @@ func (l *Log) pollSince(ctx context.Context, before logend.PollStart, from iggco
 	return polled, err
 }
 
-// Peek is Poll for the handling of a loss. The response does not affect the bounds.
+// Peek is like Poll, but the response is not examined, and does not affect the bounds. The handling of a loss uses it.
 func (l *Log) Peek(ctx context.Context, from iggcon.PollingStrategy, count uint32) (driver.Polled, error) {
 	polled, err := l.send(ctx, from, count)
 	return polled, l.PollError(err)
@@ -124,7 +131,8 @@ func (l *Log) PollEnd(ctx context.Context) error {
 	return err
 }
 
-// PollError translates the server's errors to a backend's, except for unreadable messages.
+// PollError translates an error of the server into one of package backend. It leaves the error for an unreadable
+// message as it is.
 func (l *Log) PollError(err error) error {
 	if gone := part.GoneError(err); gone != nil {
 		l.Partition.InvalidateTopic()
@@ -145,12 +153,15 @@ type RejectedPoll struct{ error }
 
 func (e RejectedPoll) Unwrap() error { return e.error }
 
-// observe records the log end position that a response shows. fromStart is true if the
-// response would contain the message at offset 0. Only such a response tells an empty log
-// from a log with one message.
+// observe records the end that a response shows, or passes the response to Loss if the log is too short.
+//
+// Iggy reports the position of the last message, which is 0 both for an empty log and for a log with one message. Only
+// a poll that would return the message at position 0 tells the two apart. fromStart is true for such a poll.
 func (l *Log) observe(ctx context.Context, polled driver.Polled, before logend.PollStart, fromStart bool) error {
 	end, certain := endOf(polled, before.Floor)
 	empty := polled.Current == 0 && len(polled.Messages) == 0
+	// If the log has had exactly one message and none is shown, that counts as a loss only if one is known already, or
+	// if retention cannot have deleted the message.
 	if empty && before.Floor == 1 && (before.Lineage.Lost || fromStart && l.keepsFirst(ctx, before.Lineage.First)) {
 		end = 0
 	}
@@ -174,14 +185,14 @@ func (l *Log) observe(ctx context.Context, polled driver.Polled, before logend.P
 // expiryMargin allows for an error in the estimate of the server's time.
 const expiryMargin = time.Minute
 
-// keepsFirst reports whether retention cannot have deleted the message at position 0. Nothing else tells
-// a log that has lost its only message from one whose only message has expired: both look like a new log.
+// keepsFirst reports whether retention cannot have deleted the message at position 0. A log that has lost its only
+// message and a log whose only message has expired both look new, so only the topic's limits can tell them apart.
 func (l *Log) keepsFirst(ctx context.Context, first logend.Landmark) bool {
 	t := l.Partition.Topic()
 	switch {
 	case t == nil, t.Retention.MaxSize != driver.Unlimited:
 		return false
-	case l.Hidden.TrimmedStart.Load() > 0, l.Bounds.Positions().Start > 0: // the limits may have been lower
+	case l.Hidden.TrimmedStart.Load() > 0, l.Bounds.Positions().Start > 0: // the limits may have been lower in the past
 		return false
 	case t.Retention == driver.KeepAll:
 		return true
@@ -190,7 +201,8 @@ func (l *Log) keepsFirst(ctx context.Context, first logend.Landmark) bool {
 	return now > 0 && now-min(now, cmp.Or(first.Appended, t.CreatedAt())) < uint64(t.Retention.Expiry)
 }
 
-// observeFullLength is observe for a log that is as long as it has ever been.
+// observeFullLength is the part of observe for a log that is at least as long as it was known to be. It may still be
+// another log, which a native client has purged and refilled, so its first message is compared if the response has it.
 func (l *Log) observeFullLength(ctx context.Context, polled driver.Polled, before logend.PollStart, end message.Position, certain, fromStart bool) error {
 	first, last := landmarks(polled)
 	if fromStart || before.Lineage.Lost {
@@ -221,11 +233,11 @@ func landmarks(polled driver.Polled) (first, last logend.Landmark) {
 	return first, last
 }
 
-// endOf returns the log end position in the response to a poll that began at the given floor,
-// and whether it is certain.
+// endOf returns the end position that a response shows, and whether that is certain. floor is a position that the log
+// was known to have reached when the poll began.
 func endOf(polled driver.Polled, floor message.Position) (end message.Position, certain bool) {
 	if polled.Current == 0 && len(polled.Messages) == 0 {
-		// The log has had no message, or one. A floor above 0 settles that.
+		// The log has had either no message or one. A floor above 0 proves that it has had one.
 		return min(floor, 1), floor > 0
 	}
 	return message.Position(polled.Current) + 1, true
@@ -234,11 +246,11 @@ func endOf(polled driver.Polled, floor message.Position) (end message.Position, 
 // RefreshEnd asks the server where the log ends, and returns that position.
 func (l *Log) RefreshEnd(ctx context.Context) (message.Position, error) {
 	if l.Bounds.BeginPoll().Floor == 0 {
-		// A current offset of 0 means no message or one. This response tells which.
+		// The server reports a current offset of 0 both for no message and for one. A poll of position 0 shows which.
 		if _, err := l.PollAt(ctx, 0, 1); !driver.Unreadable(err) {
 			return l.Bounds.Positions().End, err
 		}
-		l.Bounds.ConfirmEnd(1) // at least: an error does not say more
+		l.Bounds.ConfirmEnd(1) // an unreadable message is a message too; PollEnd finds out whether more follow
 	}
 	err := l.PollEnd(ctx)
 	return l.Bounds.Positions().End, err
@@ -264,7 +276,8 @@ func (l *Log) PollStartAndEnd(ctx context.Context) (bounds.Extent, error) {
 		return bounds.Extent{}, err
 	}
 	if len(polled.Messages) == 0 {
-		// It starts where it ended then. By now it may be longer.
+		// A log without messages starts at its end. Use the end in this response, because the log may have grown
+		// since.
 		end, _ := endOf(polled, floor)
 		return l.Bounds.ObserveStart(end, logstart.FirstMessage{}, began), nil
 	}
@@ -273,9 +286,11 @@ func (l *Log) PollStartAndEnd(ctx context.Context) (bounds.Extent, error) {
 	return l.Bounds.ObserveStart(message.PositionOf(first), l.summarize(first), began), nil
 }
 
+// summarize returns what the bounds remember of the log's first message. Of a message that may be a late write, that
+// is only the size.
 func (l *Log) summarize(m *message.Message) logstart.FirstMessage {
 	first := logstart.FirstMessage{Size: message.Size(m)}
-	// Beyond the known end, the fence that voids it may still be to come.
+	// A message beyond the known end may yet become a late write, through a fence that is still to be stored.
 	if message.PositionOf(m) >= l.Bounds.Positions().End || l.Hidden.FenceList().IsLateWrite(m) {
 		return first
 	}
@@ -299,11 +314,13 @@ func (l *Log) KnownOrPolledStart(ctx context.Context) message.Position {
 	return b.Start
 }
 
-// findUnreadableStart finds the start of a log whose first message the server cannot read.
-// A poll below the start means the first message, so it fails too. So does a poll of any
-// other unreadable message, but not of its neighbours.
+// findUnreadableStart finds the start of a log whose first message is unreadable.
+//
+// Iggy answers a poll below the start with the first message. So all polls up to the start fail, and the search is for
+// the last position of that failing range. Another damaged message fails a poll too, but its neighbours do not, so
+// each step samples several positions.
 func (l *Log) findUnreadableStart(ctx context.Context) (message.Position, error) {
-	// An error does not say where the log ends.
+	// The failed poll has not shown where the log ends.
 	if err := l.PollEnd(ctx); err != nil {
 		return 0, err
 	}
@@ -311,7 +328,7 @@ func (l *Log) findUnreadableStart(ctx context.Context) (message.Position, error)
 		l.Bounds.ConfirmEnd(1)
 	}
 	s := l.Bounds.Snapshot()
-	low, high := s.Start, s.End // high is not known to fail
+	low, high := s.Start, s.End // the start is at or after low, and before high
 	if s.StartAt.IsZero() {
 		low = 0
 	} else if next, _ := l.Hidden.Gaps.After(low); next < high {
@@ -344,8 +361,8 @@ func (l *Log) Readable(ctx context.Context, at message.Position) (bool, error) {
 	return err == nil && len(polled.Messages) > 0 && message.PositionOf(&polled.Messages[0]) == at, err
 }
 
-// SampleReadable tries high and then ever more distant positions above low. It returns the
-// first that is readable, or -1.
+// SampleReadable looks for a readable message after low, and up to high. It tries high, high-1, high-2, high-4 and so
+// on, and returns the first position that is readable, or -1.
 func (l *Log) SampleReadable(ctx context.Context, low, high message.Position) (message.Position, error) {
 	for at, step := high, message.Position(1); at > low; at, step = high-step, 2*step {
 		if ok, err := l.Readable(ctx, at); err != nil || ok {

@@ -22,8 +22,8 @@ import (
 // continues from there.
 const pollsPerFetch = 64
 
-// TornTail is the error of offsets that a torn or failed write may have left unreadable for
-// good, and that no readable message follows. Consumers wait before them.
+// TornTail is the error for damaged offsets that no readable message follows, as after a torn or failed write. It is
+// not yet known whether they are lost for good, so consumers wait before them until a later message is appended.
 type TornTail struct {
 	Err   error
 	Range gaps.Range
@@ -35,8 +35,8 @@ func (t TornTail) Error() string { return t.Err.Error() }
 
 // Scanner reads ranges of a log from Iggy.
 //
-// Invariant: it returns each message of the log once and in order, and never one that is in a
-// gap or is a late write. It passes an offset only if that is proven to be one of those.
+// Invariant: it returns each message of the log once and in order, except late writes and the messages in gaps. It
+// passes over an offset only if that offset is known to be one of those.
 type Scanner struct {
 	Partition     *part.Identity
 	Hidden        *bounds.Hidden
@@ -48,10 +48,10 @@ type Scanner struct {
 	limiter limiter
 }
 
-// Fetch returns at most count messages from at up to, but excluding, until. It passes over
-// gaps, late writes and unreadable messages. next is the offset after what it has covered, so without
-// messages everything before next is a gap. It returns backend.ErrOffsetOutOfRange if the
-// log turns out to start after at.
+// Fetch returns at most count messages from at up to, but excluding, until. It passes over gaps and late writes, and
+// turns damaged offsets into gaps. next is the offset at which the caller continues. So if there are no messages, all
+// offsets before next are to be skipped, and next equals at if Fetch has made no progress. The error is
+// backend.ErrOffsetOutOfRange if the log turns out to start after at.
 func (s *Scanner) Fetch(ctx context.Context, at, until message.Position, count int) (response driver.Polled, next message.Position, err error) {
 	for budget := pollsPerFetch; budget > 0; {
 		readable, gap := s.Hidden.Gaps.After(at)
@@ -60,6 +60,8 @@ func (s *Scanner) Fetch(ctx context.Context, at, until message.Position, count i
 		if n <= 0 {
 			break
 		}
+		// The server rejects any poll that includes a salvaged message. So stop before that message, or return its
+		// copy.
 		if salvaged, ok := s.Hidden.Gaps.FirstSalvaged(gaps.Range{First: at, Next: at + message.Position(n)}); ok {
 			if n = int64(message.PositionOf(&salvaged) - at); n == 0 {
 				return driver.Polled{Messages: s.Hidden.FenceList().Drop([]message.Message{salvaged})}, at + 1, nil
@@ -102,9 +104,9 @@ func (s *Scanner) Fetch(ctx context.Context, at, until message.Position, count i
 			if err != nil || len(messages) == 0 {
 				return driver.Polled{}, at, err
 			}
-			polled = driver.Polled{Current: polled.Current, Messages: messages} // of another response
+			polled = driver.Polled{Current: polled.Current, Messages: messages} // the messages belong to another response
 		}
-		// A poll counts messages, so after a gap it can reach discarded offsets.
+		// Iggy counts messages and not offsets. If some offsets are missing, the response reaches beyond the range.
 		polled.Messages = Between(polled.Messages, at, min(until, gap))
 		s.Sizes.Sample(polled.Messages)
 		next = message.PositionOf(&polled.Messages[len(polled.Messages)-1]) + 1
@@ -129,7 +131,7 @@ func (s *Scanner) Scan(ctx context.Context, from, to message.Position, visit fun
 	return nil
 }
 
-// ScanToTornTail is Scan, but returns a TornTail instead of passing over it.
+// ScanToTornTail is like Scan, but returns a TornTail error instead of passing over those offsets.
 func (s *Scanner) ScanToTornTail(ctx context.Context, from, to message.Position, visit func(*message.Message) (more bool)) error {
 	for from < to {
 		response, next, err := s.fetchSome(ctx, from, to, int(s.Sizes.ChunkSize()))
@@ -149,9 +151,9 @@ func (s *Scanner) ScanToTornTail(ctx context.Context, from, to message.Position,
 	return nil
 }
 
-// FetchOrFail is fetch for the gateway's own reads. Without an error, next is after at. It
-// passes over a TornTail, because the writer has to read the log before it can append the
-// message that ends the wait of consumers.
+// FetchOrFail is Fetch for the gateway's own reads: it either makes progress, so that next is after at, or fails.
+// Unlike Fetch, it passes over a TornTail. Consumers wait there until a later message is appended, and the writer
+// could not append one without reading the log first.
 func (s *Scanner) FetchOrFail(ctx context.Context, at, until message.Position, count int) (response driver.Polled, next message.Position, err error) {
 	response, next, err = s.fetchSome(ctx, at, until, count)
 	if tail, torn := errors.AsType[TornTail](err); torn {
@@ -160,7 +162,7 @@ func (s *Scanner) FetchOrFail(ctx context.Context, at, until message.Position, c
 	return response, next, err
 }
 
-// fetchSome is fetch, but returns an error if it makes no progress.
+// fetchSome is like Fetch, but returns an error if it makes no progress.
 func (s *Scanner) fetchSome(ctx context.Context, at, until message.Position, count int) (response driver.Polled, next message.Position, err error) {
 	if response, next, err = s.Fetch(ctx, at, until, count); err == nil && next == at {
 		err = fmt.Errorf("%w: some records of partition %d of %s cannot be read yet", backend.ErrUnavailable, s.Partition.Index, s.Partition.IggyTopic.Name)
@@ -182,7 +184,8 @@ func (s *Scanner) chunksBackward(from, to message.Position) iter.Seq2[message.Po
 	}
 }
 
-// ScanBackward is Scan from the last chunk to the first. Offsets ascend within a chunk.
+// ScanBackward is like Scan, but visits the range in chunks, from the last to the first. Offsets ascend within a
+// chunk.
 func (s *Scanner) ScanBackward(ctx context.Context, from, to message.Position, visit func(*message.Message) (more bool)) error {
 	more := true
 	for first, next := range s.chunksBackward(from, to) {
@@ -214,9 +217,9 @@ func (s *Scanner) FirstMessage(ctx context.Context, at, end message.Position) (*
 	return nil, nil
 }
 
-// AppendedSince returns the first position within the bounds that the server appended at a
-// time, in ms by its own clock, or later. The server's own lookup is only the starting point,
-// because its result can lie within a batch of that time, or before it.
+// AppendedSince returns the first position within b whose message was appended at ms or later, by the server's clock.
+// It returns b.End if there is none. Iggy's own lookup by time gives only a first guess, because its result can lie
+// within the batch that was appended at that time, or before it.
 func (s *Scanner) AppendedSince(ctx context.Context, b bounds.Extent, ms int64) (message.Position, error) {
 	if ms <= 0 || b.Start >= b.End {
 		return b.Start, nil
@@ -233,7 +236,7 @@ func (s *Scanner) AppendedSince(ctx context.Context, b bounds.Extent, ms int64) 
 	case err == nil && len(polled.Messages) > 0:
 		guess = min(max(message.PositionOf(&polled.Messages[0]), b.Start), b.End-1)
 	}
-	// low is before the time, and high is not.
+	// The message at low was appended before ms, and all messages from high on were appended at ms or later.
 	low, high := b.Start-1, b.End
 	for next, step := guess, message.Position(1); low+1 < high; step = min(2*step, bounds.PastEnd/2) {
 		m, err := s.FirstMessage(ctx, next, high)
