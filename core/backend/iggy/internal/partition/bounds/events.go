@@ -28,7 +28,8 @@ func (t *Tracker) change(event func()) {
 // the lock is released.
 func (t *Tracker) step(event func() logend.Actions) (todo logend.Actions) {
 	t.change(func() {
-		if todo = event(); todo.EnterEpoch {
+		todo = event()
+		if todo.EnterEpoch {
 			t.History.enter(todo.Offset)
 		}
 	})
@@ -160,7 +161,8 @@ func (t *Tracker) BeginSend(base int64) {
 // send was in flight.
 func (t *Tracker) EndSend() (wasSending bool) {
 	t.step(func() logend.Actions {
-		if wasSending = t.end.Sending; wasSending {
+		wasSending = t.end.Sending
+		if wasSending {
 			close(t.sent)
 		}
 		return t.end.EndSend()
@@ -276,7 +278,8 @@ func (t *Tracker) noteChange(previous, r report) (native bool) {
 	// The same offsets with another size are other messages. A removal is no news if the known start reflects it
 	// already.
 	replaced := r.End == previous.End && r.removed == previous.removed && r.bytes != previous.bytes
-	if replaced || r.removed != previous.removed && r.removed != t.start.Start {
+	startMayHaveMoved := r.removed != previous.removed && r.removed != t.start.Start
+	if replaced || startMayHaveMoved {
 		now := time.Now()
 		t.start.Doubt(now)
 		t.end.Doubt(now)
@@ -296,7 +299,8 @@ func (t *Tracker) reconcile(r logend.Report, now time.Time) (settled bool) {
 		}
 		startDue := !t.start.StartAt.IsZero() && t.start.StartDoubted()
 		todo.Wake = todo.Wake || startDue && t.start.Expired(now)
-		settled = !endDue && !startDue || t.end.EndAt.IsZero() && t.Watchers.Len() == 0
+		unused := t.end.EndAt.IsZero() && t.Watchers.Len() == 0 // its first reader will poll in any case
+		settled = !endDue && !startDue || unused
 		return todo
 	})
 	return settled

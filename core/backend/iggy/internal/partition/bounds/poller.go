@@ -214,11 +214,13 @@ func (o *Poller) byStream(now time.Time) map[string][]*Stats {
 	defer o.mu.Unlock()
 	streams := map[string][]*Stats{}
 	for t, u := range o.followed {
-		if expired := now.Sub(u.usedAt) >= Linger; expired && !t.keepFollowing() {
+		expired := now.Sub(u.usedAt) >= Linger
+		if expired && !t.keepFollowing() {
 			u.stopWatching()
 			delete(o.followed, t)
 			continue
-		} else if t.used.Swap(false) || expired {
+		}
+		if t.used.Swap(false) || expired {
 			u.usedAt = now
 			o.followed[t] = u
 		}

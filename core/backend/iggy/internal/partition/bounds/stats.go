@@ -185,7 +185,8 @@ func (t *Stats) conclude(ok bool) {
 	if !ok {
 		t.checkedAt.Store(nil)
 	}
-	if t.failed.Swap(!ok) || !ok {
+	hadFailed := t.failed.Swap(!ok)
+	if hadFailed || !ok {
 		for _, p := range t.partitions() {
 			p.Watchers.Wake()
 		}

@@ -150,7 +150,8 @@ func (r *read) keep(response polled, batches []batchcache.Batch, taken int64) {
 // that does not continue an earlier one is seldom followed by another.
 func (r *read) readAhead(first, wanted int64) {
 	p := r.p
-	if first >= r.end || first < r.view.Compacted.Base().Cut || p.all.Budget() < MinPrefetchBudget || !p.Cache.Has(r.view, r.req.Offset-1) {
+	isInLog := first < r.end && first >= r.view.Compacted.Base().Cut
+	if !isInLog || p.all.Budget() < MinPrefetchBudget || !p.Cache.Has(r.view, r.req.Offset-1) {
 		return
 	}
 	first, until := r.firstMissing(first, wanted)
@@ -191,7 +192,8 @@ func (r *read) firstMissing(at, limit int64) (first, until int64) {
 		limit = min(limit, s.SendBase) // the writer is about to cache the rest
 	}
 	for {
-		if at, until = r.p.Format.SkipGaps(r.view.Compacted.NextVisible(at)); at >= min(limit, r.end) {
+		at, until = r.p.Format.SkipGaps(r.view.Compacted.NextVisible(at))
+		if at >= min(limit, r.end) {
 			return at, at
 		}
 		// Check the loads before the cache. A load fills the cache before it ends, so in this order one of the two
@@ -213,7 +215,8 @@ func (r *read) aheadCount(available int64) int64 {
 	needed := int64(p.CountFor(r.req.MaxBytes, available))
 	// A larger poll than the next read needs is more efficient. But the batches are sized for this reader, so one with
 	// a small MaxBytes must not fill the cache with thousands of tiny batches.
-	efficient := min(p.offsetsIn(min(p.PollBytes, maxPieces*int64(format.PieceBytes(r.req.MaxBytes)))), p.offsetsOf(maxAheadCount), available)
+	efficientBytes := min(p.PollBytes, maxPieces*int64(format.PieceBytes(r.req.MaxBytes)))
+	efficient := min(p.offsetsIn(efficientBytes), p.offsetsOf(maxAheadCount), available)
 	fits := p.all.AheadRoom() / 2 / p.offsetSize()
 	count := max(needed, efficient)
 	for count > max(fits, 0) {

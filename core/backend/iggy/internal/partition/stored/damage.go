@@ -82,7 +82,8 @@ func (d *Damage) isolateUnreadable(ctx context.Context, r gaps.Range, budget *in
 			r.Next = middle
 			continue
 		}
-		if unreadable, err = try(middle, r.Next); err != nil || unreadable == nil {
+		unreadable, err = try(middle, r.Next)
+		if err != nil || unreadable == nil {
 			return salvaged, false, err
 		}
 		r.First = middle
@@ -93,7 +94,8 @@ func (d *Damage) isolateUnreadable(ctx context.Context, r gaps.Range, budget *in
 		return salvaged, false, err
 	}
 	*budget -= 2
-	if salvaged, ok, err = d.Salvage(ctx, r.First); ok {
+	salvaged, ok, err = d.Salvage(ctx, r.First)
+	if ok {
 		d.Partition.Log.Warn("recovered a message that polls by offset reject", zap.Int64("offset", int64(r.First)))
 		d.Hidden.Gaps.KeepSalvaged(salvaged)
 	} else if err == nil {
@@ -153,7 +155,8 @@ func (d *Damage) explainOmission(ctx context.Context, at, until message.Position
 		if err != nil && !driver.Unreadable(err) {
 			return nil, false, err
 		}
-		if later = Between(polled.Messages, at, until); len(later) > 0 && message.PositionOf(&later[0]) == at {
+		later = Between(polled.Messages, at, until)
+		if len(later) > 0 && message.PositionOf(&later[0]) == at {
 			return later, false, nil
 		}
 	}

@@ -65,7 +65,8 @@ type PollFunc func(ctx context.Context, from iggcon.PollingStrategy, count uint3
 // Fails reports whether the server fails to read the message at a position.
 func (poll PollFunc) Fails(ctx context.Context, at message.Position) (bool, error) {
 	polled, err := poll(ctx, iggcon.OffsetPollingStrategy(uint64(at)), 1) // #nosec G115 -- not negative
-	if polled.Release(); Failed(err) {
+	polled.Release()
+	if Failed(err) {
 		return true, nil
 	}
 	return false, err

@@ -113,7 +113,8 @@ func (l *Log) pollSince(ctx context.Context, before logend.PollStart, from iggco
 		return polled, l.PollError(err)
 	}
 	fromStart := count > 0 && (from.Kind == iggcon.POLLING_FIRST || from.Kind == iggcon.POLLING_OFFSET && from.Value == 0)
-	if err = l.observe(ctx, polled, before, fromStart); errors.Is(err, ErrTruncatedMeanwhile) {
+	err = l.observe(ctx, polled, before, fromStart)
+	if errors.Is(err, ErrTruncatedMeanwhile) {
 		return l.Poll(ctx, from, count)
 	}
 	return polled, err

@@ -63,8 +63,9 @@ func (s *Scanner) Fetch(ctx context.Context, at, until message.Position, count i
 		// The server rejects any poll that includes a salvaged message. So stop before that message, or return its
 		// copy.
 		if salvaged, ok := s.Hidden.Gaps.FirstSalvaged(gaps.Range{First: at, Next: at + message.Position(n)}); ok {
-			if n = int64(message.PositionOf(&salvaged) - at); n == 0 {
-				return driver.Polled{Messages: s.Hidden.FenceList().Drop([]message.Message{salvaged})}, at + 1, nil
+			n = int64(message.PositionOf(&salvaged) - at)
+			if n == 0 {
+				return s.responseOf(salvaged), at + 1, nil
 			}
 		}
 		budget--
@@ -81,11 +82,11 @@ func (s *Scanner) Fetch(ctx context.Context, at, until message.Position, count i
 			var tail TornTail
 			switch {
 			case errors.As(err, &tail) && tail.Range.First > at:
-				count = int(tail.Range.First - at)
+				count = int(tail.Range.First - at) // the messages before the torn tail are served
 			case err != nil:
 				return driver.Polled{}, at, err
 			case ok && message.PositionOf(&salvaged) == at:
-				return driver.Polled{Messages: s.Hidden.FenceList().Drop([]message.Message{salvaged})}, at + 1, nil
+				return s.responseOf(salvaged), at + 1, nil
 			case ok:
 				count = min(count, int(message.PositionOf(&salvaged)-at))
 			}
@@ -96,7 +97,9 @@ func (s *Scanner) Fetch(ctx context.Context, at, until message.Position, count i
 		case err != nil:
 			return driver.Polled{}, at, err
 		}
-		if later := Between(polled.Messages, at, bounds.PastEnd); len(later) == 0 || message.PositionOf(&later[0]) > at {
+		later := Between(polled.Messages, at, bounds.PastEnd)
+		lacksFirst := len(later) == 0 || message.PositionOf(&later[0]) > at
+		if lacksFirst {
 			messages, skipped, err := s.Damage.explainOmission(ctx, at, until, later)
 			if skipped {
 				continue
@@ -114,6 +117,11 @@ func (s *Scanner) Fetch(ctx context.Context, at, until message.Position, count i
 		return polled, next, nil
 	}
 	return driver.Polled{}, at, nil
+}
+
+// responseOf returns a response with one salvaged message, or with none if that is a late write.
+func (s *Scanner) responseOf(salvaged message.Message) driver.Polled {
+	return driver.Polled{Messages: s.Hidden.FenceList().Drop([]message.Message{salvaged})}
 }
 
 // Scan visits the messages from one offset up to, but excluding, another, until visit
@@ -164,7 +172,8 @@ func (s *Scanner) FetchOrFail(ctx context.Context, at, until message.Position, c
 
 // fetchSome is like Fetch, but returns an error if it makes no progress.
 func (s *Scanner) fetchSome(ctx context.Context, at, until message.Position, count int) (response driver.Polled, next message.Position, err error) {
-	if response, next, err = s.Fetch(ctx, at, until, count); err == nil && next == at {
+	response, next, err = s.Fetch(ctx, at, until, count)
+	if err == nil && next == at {
 		err = fmt.Errorf("%w: some records of partition %d of %s cannot be read yet", backend.ErrUnavailable, s.Partition.Index, s.Partition.IggyTopic.Name)
 	}
 	return response, next, err
