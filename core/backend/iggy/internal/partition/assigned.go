@@ -18,34 +18,38 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/writer"
 )
 
-// releaseWait is how long Release waits for the sends in flight. The outcome of a slower one is
-// unknown to its producer, and the next leader's fence decides it.
+// This file is for a deployment with several active gateways. The controller assigns each partition to one of them.
+// When an assignment arrives (Set), the gateway builds the partition from the journal, and fences it against the
+// former leader (FenceAcquired). Before a partition moves away, the gateway stops it and saves its state (Release).
+
+// releaseWait is how long Release waits for the sends in flight. If a send takes longer, its producer is told that the
+// outcome is unknown, and the next leader's fence decides whether it counts.
 const releaseWait = time.Second
 
 // Assignment makes this gateway the leader of a partition.
 type Assignment struct {
-	// Term is the number of its fence.Term.
+	// Term is the number of the fence.Term in which the gateway leads the partition.
 	Term uint32
 	// Epoch is the leader epoch.
 	Epoch int32
-	// Releasing is true if the partition is about to move. It is then served only if it already is.
+	// Releasing is true if the partition is about to move away. A gateway that does not serve it yet will not begin
+	// to.
 	Releasing bool
 }
 
 // AssignedDeps are what Assigned needs besides Deps.
 type AssignedDeps struct {
 	ClusterID string
-	// RaiseEpoch returns when Set has been called with a higher epoch of the partition, which also
-	// exceeds above.
+	// RaiseEpoch asks for a higher leader epoch of the partition, which also exceeds above. It returns once Set has
+	// been called with that epoch.
 	RaiseEpoch func(ctx context.Context, p backend.Partition, above int32) error
 }
 
-// Assigned is the Logs of one of several gateways. They have only the partitions that it leads.
-// A partition that it acquires is built from the journal, as after a start.
+// Assigned is the Logs of one of several active gateways. It has only the partitions that this gateway leads.
 type Assigned struct {
 	*Logs
 	deps     AssignedDeps
-	acquired chan struct{} // has capacity 1
+	acquired chan struct{} // wakes FenceAcquired; has capacity 1
 
 	mu   sync.Mutex
 	held map[uuid.UUID]map[int32]*holding
@@ -53,7 +57,8 @@ type Assigned struct {
 	unfenced map[uuid.UUID]bool
 }
 
-// holding is an assignment, with what outlives a Partition if its topic is renamed in Iggy.
+// holding is this gateway's state for one assignment. It is kept apart from the Partition, which is built again if its
+// topic is renamed in Iggy.
 type holding struct {
 	Assignment
 	term     *fence.Term
@@ -61,7 +66,8 @@ type holding struct {
 	epoch    assignedEpoch
 }
 
-// assignedEpoch is the Epochs of one partition. A new epoch arrives with the assignment.
+// assignedEpoch implements Epochs for one partition. The controller decides the epoch, which arrives with the
+// assignment.
 type assignedEpoch struct {
 	atomic.Int32
 	raise func(ctx context.Context, above int32) error
@@ -73,8 +79,8 @@ func (e *assignedEpoch) Raise(ctx context.Context, _ *metastore.Store, _ time.Ti
 	return e.raise(ctx, above)
 }
 
-// NewAssigned returns logs without partitions. deps has no Term, Epochs or ProducerIDs: the first
-// two are per partition, and any producer may have written through another gateway.
+// NewAssigned returns logs without partitions. deps needs no Term, Epochs or ProducerIDs. Each partition gets its own
+// term and epoch, and no producer counts as new, because it may have written through another gateway.
 func NewAssigned(cfg Config, deps Deps, more AssignedDeps) *Assigned {
 	deps.ProducerIDs = writer.SharedProducerIDs{}
 	logs := New(cfg, deps)
@@ -82,8 +88,8 @@ func NewAssigned(cfg Config, deps Deps, more AssignedDeps) *Assigned {
 	return &Assigned{Logs: logs, deps: more, acquired: make(chan struct{}, 1), held: map[uuid.UUID]map[int32]*holding{}, unfenced: map[uuid.UUID]bool{}}
 }
 
-// Set replaces some topics, and the assignments of those. A partition that is in neither any more
-// stops at once. Set does no I/O.
+// Set replaces the changed topics, and the assignments of their partitions. A partition that no longer exists, or is
+// no longer assigned to this gateway, stops at once. Set does no I/O.
 func (a *Assigned) Set(changed catalog.Changes, assignments map[uuid.UUID]map[int32]Assignment) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -108,7 +114,7 @@ func (a *Assigned) Set(changed catalog.Changes, assignments map[uuid.UUID]map[in
 	a.update(changed, a.open)
 }
 
-// open is the openFunc of Assigned; mu is held.
+// open is the openFunc of Assigned. It builds a new partition for each new term. The caller holds mu.
 func (a *Assigned) open(id backend.Partition, old *Partition, stats *topicStats) *Partition {
 	h := a.held[id.Topic][id.Index]
 	switch {
@@ -141,7 +147,8 @@ func (a *Assigned) FenceAcquired(ctx context.Context) {
 	}
 }
 
-// acquisitions yields the partitions of the unfenced topics. Each pass adds those that are new.
+// acquisitions yields the partitions of the topics that need fences. fenceEach iterates again after a failure, and
+// each iteration also includes the topics that have been acquired since the previous one.
 func (a *Assigned) acquisitions() iter.Seq[*Partition] {
 	ids := map[uuid.UUID]bool{}
 	return func(yield func(*Partition) bool) {
@@ -159,8 +166,8 @@ func (a *Assigned) acquisitions() iter.Seq[*Partition] {
 	}
 }
 
-// Release stops partitions for the rest of their assignments, and stores what their next leaders
-// should know. When it returns, they acknowledge nothing and change nothing, unless ctx has ended.
+// Release stops serving partitions that are about to move, and saves a checkpoint for their next leaders. When it
+// returns, the partitions acknowledge nothing and change nothing any more, unless ctx has ended.
 func (a *Assigned) Release(ctx context.Context, ids []backend.Partition) {
 	var partitions []*Partition
 	for _, id := range ids {
@@ -191,10 +198,11 @@ func (a *Assigned) Release(ctx context.Context, ids []backend.Partition) {
 	for _, p := range partitions {
 		p.env.tenure.await()
 	}
-	_ = a.env.checkpointing.Exclusively(ctx, func() error { return nil }) // a checkpoint of all partitions may include them
+	// Wait for a running checkpoint of all partitions, which may include the released ones.
+	_ = a.env.checkpointing.Exclusively(ctx, func() error { return nil })
 }
 
-// checkpoint is Checkpoint for some partitions. Without it, the next leader reads more of the log.
+// checkpoint is like Checkpoint, for some partitions only. If it fails, the next leader has to read more of the log.
 func (a *Assigned) checkpoint(ctx context.Context, partitions []*Partition) {
 	ctx, cancel := a.env.Meta.WithTimeout(ctx)
 	defer cancel()
@@ -211,8 +219,9 @@ func (a *Assigned) Drain(ctx context.Context, topic uuid.UUID) error {
 	return err
 }
 
-// Maintainable reports whether retention and compaction may use a partition. One of several
-// gateways has to fence it first: an earlier poll could show an end that is stale or unsaved.
+// Maintainable reports whether retention and compaction may use a partition. A partition that was acquired from
+// another active gateway has to be fenced first. Until then, a poll could show an end that is stale or not yet on
+// disk.
 func (p *Partition) Maintainable() bool {
 	return !p.env.tenure.acquired || p.fencer.ready.Load() && p.CheckServed() == nil
 }

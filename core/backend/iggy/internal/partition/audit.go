@@ -21,6 +21,12 @@ import (
 	"github.com/iggykafka/gateway/internal/health/problem"
 )
 
+// This file notices when Iggy has lost the first records of a log. Iggy does not say why segments are gone, so a loss
+// looks like retention. The "audit" (logstart.Audit) remembers the position before which everything that is missing is
+// accounted for. When the start of the log moves beyond that position, the audit judges whether the topic's limits or
+// a Kafka request allowed it. If so, the audit "passes" the new start. If not, the auditor stores the missing offsets
+// in the journal, and they are reported until the records are back or an operator accepts the loss.
+
 const (
 	// maxSegmentBytes is the largest segment size that Iggy allows. A segment exceeds its size by the send
 	// that fills it, which has at most maxSendBytes.
@@ -35,8 +41,8 @@ type auditBounds interface {
 	EndConfirmedAt(bounds.Snapshot) time.Time
 }
 
-// auditor does the I/O for the logstart.Audit of one partition. A partition that has lost its first records is
-// still served, because no offset is used twice, and refusing the others would bring nothing back.
+// auditor gathers the facts for the logstart.Audit of one partition, and stores its results. A partition that has lost
+// its first records is still served: no offset is used twice, and refusing the other records would bring nothing back.
 type auditor struct {
 	who    *part.Identity
 	env    *shared
@@ -46,33 +52,35 @@ type auditor struct {
 	audits *bounds.Audits
 	saved  *bounds.Checkpoint
 	loss   *recovery.LossHandler
-	sparse bool
-	// keepStart is that of the Partition.
+	sparse bool // the server may skip Kafka offsets, which then look like missing records
+	// keepStart is Partition.keepStart.
 	keepStart func(ctx context.Context, start int64, truncations int) error
 
 	busy part.Mutex // held while a loss is examined or accepted
 }
 
-// configure follows the limits that Iggy has for the topic.
+// configure tells the audit the retention limits that the topic now has in Iggy.
 func (a *auditor) configure(t *catalog.Topic) {
 	var limits logstart.Limits
 	if ms := catalog.RetentionMs(t.Retention); ms >= 0 {
 		limits.Ms = max(ms, 1)
 	}
-	// A size of 0 asks for the server's default. Server 0.8 then deletes every sealed segment, which nobody has allowed.
+	// A MaxSize of 0 asks for the server's default, with which server 0.8 deletes every sealed segment. Nobody has
+	// allowed that, so it does not count as a limit.
 	if bytes := catalog.RetentionBytes(t.Retention, t.Info.Partitions); bytes >= 0 && t.Retention.MaxSize != 0 {
 		limits.Bytes = max(bytes-bytes/10, 1) // server 0.8 deletes down to 90%
 	}
 	a.audits.Change(func(audit *logstart.Audit) { audit.Configure(limits, time.Now()) })
 }
 
-// facts returns those that need no request, unless the log is not known well enough.
+// facts returns the facts for the audit that need no request. ok is false if the log's bounds are not known.
 func (a *auditor) facts(audit *logstart.Audit) (_ logstart.Facts, ok bool) {
 	s, t := a.bounds.Snapshot(), a.who.Topic()
 	if t == nil || !s.BoundsKnown() || !s.OffsetsKnown() {
 		return logstart.Facts{}, false
 	}
-	// What allows a deletion is read after the bounds, because it precedes the deletion.
+	// Read the compaction state after the bounds. A deletion is allowed before it happens, so in this order the state
+	// includes whatever allowed the deletions that the bounds show.
 	state, now := a.hidden.Compaction.Load(), a.env.Now()
 	f := logstart.Facts{
 		Seen: s.Seen, Now: now, Sparse: a.sparse, End: s.Tail.Offset, EndAt: now.Add(-time.Since(a.bounds.EndConfirmedAt(s))),
@@ -87,17 +95,19 @@ func (a *auditor) facts(audit *logstart.Audit) (_ logstart.Facts, ok bool) {
 	}
 	f.Pin = a.status().Pin
 	f.Needed = state.NextVisible(max(audit.Offset, a.hidden.TrimmedStart.Load(), state.Start()))
-	// A gap has no records, and package loss judges whether a base reaches the log.
+	// Nothing needed is missing if the deleted positions were a gap, which has no records. If the partition has had a
+	// base, package loss judges whether records are missing between the base and the log.
 	if readable, _ := a.hidden.Gaps.After(audit.Position); readable >= s.Start || state.Base() != (rewrite.Base{}) {
 		f.Needed = s.Head.Offset
 	}
 	return f, true
 }
 
+// status returns the partition's cleanup status from the journal.
 func (a *auditor) status() metastore.Cleanup { return metastore.ReadCleanup(a.who.Journal, a.who.ID) }
 
-// advance lets the audit pass the known start, or returns the offsets that keep it from doing so. more may add
-// facts. It sends no request.
+// advance judges the known start. If nothing is missing, the audit passes that start, and otherwise advance returns
+// the missing offsets. The function more, unless it is nil, adds facts. advance sends no request.
 func (a *auditor) advance(more func(*logstart.Facts)) (missing logstart.Missing) {
 	a.audits.Change(func(audit *logstart.Audit) {
 		f, ok := a.facts(audit)
@@ -122,7 +132,8 @@ func (a *auditor) settled() bool {
 	return ok && !audit.Judge(f).Any()
 }
 
-// check stores a loss at the known start of the log, or that its records are back. It usually sends no request.
+// check stores a loss at the known start of the log, or removes a stored loss whose records are back. It sends no
+// request unless one of the two seems to be the case, or an expired start has to be stored.
 func (a *auditor) check(ctx context.Context) error {
 	if err := a.keepExpiredStart(ctx); err != nil {
 		return err
@@ -139,14 +150,17 @@ func (a *auditor) check(ctx context.Context) error {
 	}
 	a.audits.Change((*logstart.Audit).Restart)
 	a.advance(nil)
-	if err := a.save(ctx); err != nil { // or the next leader would pass the same loss on the node that still has it
+	// Save the restarted audit before the loss is removed. With the old audit, a later leader would overlook the same
+	// loss on the node that still lacks the records.
+	if err := a.save(ctx); err != nil {
 		return err
 	}
 	return a.who.Journal.ChangeCleanup(ctx, a.who.ID, func(c *metastore.Cleanup) { c.Missing = logstart.Missing{} })
 }
 
-// keepExpiredStart stores the start that a cluster's node shows, once its first record has expired. The missing
-// records are older, so they have expired too, whatever has removed them.
+// keepExpiredStart is for clusters, whose nodes each delete by themselves, so that the start can move back when
+// another node takes over. It stores the current start in the journal once the first record there has expired. All
+// records before it are older, so they have expired too, whatever has removed them.
 func (a *auditor) keepExpiredStart(ctx context.Context) error {
 	if !a.env.caps.StaleReads {
 		return nil
@@ -159,7 +173,7 @@ func (a *auditor) keepExpiredStart(ctx context.Context) error {
 	if limit < 0 || !clock.Confirm(ctx) || a.env.Now().UnixMilli()-clock.LocalMs(s.First.Appended) <= limit {
 		return nil
 	}
-	return a.keepStart(ctx, a.bounds.VisibleAt(s).Start, s.TruncationCount) // a base has records before the head
+	return a.keepStart(ctx, a.bounds.VisibleAt(s).Start, s.TruncationCount) // this start is lower than the head if there is a base
 }
 
 // save stores the audit without waiting for the next checkpoint.
@@ -169,8 +183,9 @@ func (a *auditor) save(ctx context.Context) error {
 
 var errMissing = errors.New("compaction waits until the partition's first records are restored, or given up with topics accept-loss")
 
-// admitCleaner returns an error if the log must not be compacted from its known start. A pass stores that as the log
-// start offset, which would make a loss look intended, and hide the records if they come back.
+// admitCleaner returns an error if a compacted log has a reported loss at its start. A compaction pass would store the
+// present start as the log start offset. That would make the loss look intended, and hide the records if they came
+// back.
 func (a *auditor) admitCleaner(ctx context.Context) error {
 	err := a.check(ctx)
 	if t := a.who.Topic(); err == nil && t != nil && t.Info.Config.Compact && a.status().Missing.Any() {
@@ -185,7 +200,8 @@ func (a *auditor) restored() bool {
 	return s.KnowsHead() && missing.Restored(s.Head.Offset, a.hidden.TrimmedStart.Load())
 }
 
-// examine asks the server for whatever else can explain missing records, and otherwise stores their loss.
+// examine is called when records seem to be missing. It asks the server for everything else that could explain that,
+// and stores a loss if nothing does.
 func (a *auditor) examine(ctx context.Context) error {
 	// A native client may have lowered the limits, and the journal may have lost the commit of a base.
 	if err := cmp.Or(a.loss.CheckTopicExists(ctx), a.loss.CheckBase(ctx), a.loss.PollBounds(ctx)); err != nil {
@@ -196,7 +212,9 @@ func (a *auditor) examine(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if a.env.caps.StaleReads && size.full && s.KnowsHead() { // the next leader's cleaner may not have run yet
+	// In a cluster, a start that the size limit explains is stored, because the cleaner of the next node to serve the
+	// partition may not have deleted as much yet.
+	if a.env.caps.StaleReads && size.full && s.KnowsHead() {
 		if err := a.keepStart(ctx, s.Head.Offset, s.TruncationCount); err != nil {
 			return err
 		}
@@ -217,6 +235,7 @@ func (a *auditor) examine(ctx context.Context) error {
 	return a.report(ctx, missing)
 }
 
+// serverPin returns the pin as the server has it. See package reclaim.
 func (a *auditor) serverPin(ctx context.Context) (offset uint64, stored bool, err error) {
 	if a.env.caps.Segments == nil {
 		return 0, false, nil
@@ -226,10 +245,11 @@ func (a *auditor) serverPin(ctx context.Context) (offset uint64, stored bool, er
 
 // logSize is what the server's statistics say about a log whose start has moved.
 type logSize struct {
-	// before is logstart.Facts.Bytes. It errs on the high side, to avoid a false alarm.
+	// before estimates the size of the log before its last segment was deleted; see logstart.Facts.Bytes. It errs on
+	// the high side, to avoid a false alarm.
 	before int64
-	// full is true if the log still has as much as Iggy's cleaner leaves under the current size limit. It errs on
-	// the low side, because it hides the missing records for good.
+	// full is true if the log is still as large as Iggy's cleaner leaves it under the current size limit. In doubt it
+	// is false, because true makes the auditor hide the missing records for good.
 	full bool
 }
 
@@ -259,8 +279,8 @@ func (a *auditor) measure(ctx context.Context, start message.Position) (logSize,
 	return logSize{}, backend.ErrUnknownPartition
 }
 
-// leftByCleaner returns the size that a partition keeps when the cleaner of a cluster's node applies the size limit.
-// That deletes whole segments, keeps the last sealed one, and raises a limit to one segment and one send.
+// leftByCleaner returns the least size that a partition keeps when a cluster's node applies the size limit. The node's
+// cleaner deletes whole segments, keeps the last sealed one, and treats a small limit as one segment plus one send.
 func leftByCleaner(t *catalog.Topic, segment int64) int64 {
 	limit := catalog.RetentionBytes(t.Retention, t.Info.Partitions)
 	if limit < 0 || t.Retention.MaxSize == 0 {
@@ -286,7 +306,8 @@ func (a *auditor) report(ctx context.Context, missing logstart.Missing) error {
 	return nil
 }
 
-// reportOverrun warns operators of the loss for which package loss refuses a rewritten partition.
+// reportOverrun warns operators that Iggy has deleted segments of a rewritten partition beyond its pin. Package loss
+// refuses the partition in that case.
 func (a *auditor) reportOverrun(ctx context.Context) {
 	now := a.env.Now()
 	if a.status().RecentlyOverrun(now) {
@@ -297,7 +318,7 @@ func (a *auditor) reportOverrun(ctx context.Context) {
 		zap.Int64("first_position", int64(a.bounds.Snapshot().Start)), zap.Error(err))
 }
 
-// pending returns the loss that nobody has accepted.
+// pending returns the loss at the start of the log that nobody has accepted yet, if there is one.
 func (a *auditor) pending(ctx context.Context) (backend.Loss, error) {
 	err := a.check(ctx)
 	return lossOf(a.status().Missing), err
@@ -305,7 +326,8 @@ func (a *auditor) pending(ctx context.Context) (backend.Loss, error) {
 
 func lossOf(m logstart.Missing) backend.Loss { return problem.LostStart(m.From, m.To) }
 
-// accept ends the report of that loss. It stores the audit too, or the next leader would find the loss again.
+// accept ends the report of a loss at the start of the log. It saves the audit first, because the next leader would
+// otherwise find the same loss again.
 func (a *auditor) accept(ctx context.Context, principal string) (none backend.Loss, _ error) {
 	if err := a.check(ctx); err != nil {
 		return none, err

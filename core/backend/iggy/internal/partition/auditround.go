@@ -8,16 +8,20 @@ import (
 	"github.com/iggykafka/gateway/core/backend"
 )
 
-// surveyInterval is the time between two descriptions of a topic that grows. New messages can conceal in its
-// totals that others are gone.
+// This file runs the audits (audit.go) of all partitions. An audit needs a poll that shows the log's start, and nobody
+// polls a partition without readers. So the topic statistics are checked for removed messages, and only the partitions
+// that have some are polled.
+
+// surveyInterval is the least time between two requests for the statistics of a topic whose number of messages has
+// changed. Growth counts as a change too, because new messages can conceal in the total that others are gone.
 const surveyInterval = 30 * time.Second
 
-// survey is what AuditStarts remembers of a topic's statistics. They show that the start of a log has moved, even
-// if nobody reads it.
+// survey is what AuditStarts remembers of a topic's last statistics.
 type survey struct {
-	at       time.Time
+	at time.Time
+	// messages is the topic's total number of messages, or -1 if the statistics have to be requested again.
 	messages int64
-	// removed has the number of positions without a message, for each partition that has been polled because of it.
+	// removed has, for each partition that has been polled, the number of positions that had no message at that time.
 	removed map[uint32]uint64
 }
 

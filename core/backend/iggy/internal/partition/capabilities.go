@@ -10,7 +10,8 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/message"
 )
 
-// remedies are the optional capabilities that a partition calls on every server. None is nil.
+// remedies are the optional capabilities of a driver, most of which work around a fault of some server versions. A
+// capability that the server lacks is replaced by noRemedy, so that callers need not check for nil.
 type remedies struct {
 	barrier      driver.Barrier
 	incarnations driver.Incarnations
@@ -36,7 +37,8 @@ func orElse[T any](capability, fallback T) T {
 	return capability
 }
 
-// noRemedy stands for each capability that a server lacks.
+// noRemedy implements each capability by doing nothing. Only Sync can fail: without a barrier, a response from a node
+// that may lag cannot be trusted.
 type noRemedy struct{ staleReads bool }
 
 func (n noRemedy) Sync(context.Context, driver.Topic, uint32) error {

@@ -16,20 +16,25 @@ import (
 	"github.com/iggykafka/gateway/internal/util/tasks"
 )
 
+// This file saves the state of all partitions in the journal, at an interval and before a shutdown. The saved ends let
+// the next leader notice a loss (see bounds.Checkpoint). The saved transaction indexes and producers spare it reading
+// the logs, and survive the deletion of the records.
+
 const (
 	// checkpointWorkers is the number of partitions whose checkpoints can share a journal write.
 	checkpointWorkers = 64
-	// Producers are saved this often in an interval, because retention does not wait for one.
+	// producerSaves is how many times producers are saved in each interval. That is more often than the rest, because
+	// retention can delete their batches at any time.
 	producerSaves = 5
-	// maxProducerChanges limits one save. Beyond producerJournalBytes, the journal gets no more of
-	// them, so that they never take the place of committed offsets.
+	// maxProducerChanges limits the journal changes of one save of producers. Once the journal is larger than
+	// producerJournalBytes, no more producers are saved, so that they never take the space of committed offsets.
 	maxProducerChanges   = 10_000
 	producerJournalBytes = metastore.DefaultMaxBytes / 4
 )
 
-// CheckpointEvery stores log end offsets at an interval, until ctx ends. It stores those of
-// one interval earlier. In other goroutines, it stores the transaction indexes and checks holes, which
-// may have to read logs, and saves producers.
+// CheckpointEvery saves checkpoints at an interval, until ctx ends. Each saves the ends that the logs had one interval
+// earlier. Two more goroutines keep slower work from delaying that: one saves the transaction indexes and checks
+// holes, which may have to read logs, and the other saves producers.
 func (l *Logs) CheckpointEvery(ctx context.Context, interval time.Duration) {
 	var others sync.WaitGroup
 	defer others.Wait()
@@ -64,7 +69,8 @@ func (l *Logs) saveAll(ctx context.Context, partitions iter.Seq[*Partition]) {
 	l.saveProducers(ctx, partitions, true)
 }
 
-// saveProducers saves the producers that are due. After an error, the next call tries again.
+// saveProducers saves the producers that are due. leaving is true if this gateway is about to stop leading the
+// partitions. After an error, the next call tries again.
 func (l *Logs) saveProducers(ctx context.Context, partitions iter.Seq[*Partition], leaving bool) {
 	_ = l.env.checkpointing.Exclusively(ctx, func() error {
 		var all []journal.Change
@@ -82,6 +88,7 @@ func (l *Logs) saveProducers(ctx context.Context, partitions iter.Seq[*Partition
 	})
 }
 
+// commitAndConfirm commits changes, and if that succeeds, calls the functions that record them as saved.
 func (l *Logs) commitAndConfirm(ctx context.Context, changes []journal.Change, confirmations []func()) error {
 	err := l.env.Meta.CommitAll(ctx, changes)
 	if err == nil {
@@ -102,7 +109,7 @@ func (l *Logs) commitEnds(ctx context.Context, partitions iter.Seq[*Partition], 
 	var changes []journal.Change
 	var confirmations []func()
 	for p := range partitions {
-		p.auditor.advance(nil) // it is stored with the lineage
+		p.auditor.advance(nil) // the audit is stored with the lineage, so bring it up to date
 		c := p.bounds.Checkpoint
 		end := endOf(c)
 		if end > c.Saved() {
@@ -164,7 +171,8 @@ func (l *Logs) eachTransactional(partitions iter.Seq[*Partition], do func(*Parti
 	_ = workers.Wait() // always nil
 }
 
-// refreshTransactions follows the log and its start. After an error, the next checkpoint tries again.
+// refreshTransactions brings a partition's transaction index up to the current start and end of its log. After an
+// error, the next checkpoint tries again.
 func (l *Logs) refreshTransactions(ctx context.Context, p *Partition) {
 	if !p.txns.NeedsRefresh() {
 		return
@@ -179,8 +187,8 @@ func (l *Logs) refreshTransactions(ctx context.Context, p *Partition) {
 	}
 }
 
-// RestoreSuspensions checks the partitions that the previous gateway left suspended. It can
-// be repeated after an error.
+// RestoreSuspensions checks the partitions whose writes the previous gateway had suspended, because Iggy failed to
+// write to its disk. It can be repeated after an error.
 func (l *Logs) RestoreSuspensions(ctx context.Context) error {
 	for p := range l.all() {
 		if err := p.fencer.suspension.Restore(ctx); err != nil {

@@ -10,8 +10,9 @@ import (
 	"github.com/iggykafka/gateway/core/backend/internal/compaction"
 )
 
-// Size counts with the partition's profile. It reads only what that lacks, and adds it: the messages
-// of native clients, and the last ones of an earlier gateway.
+// Size implements cleaner.Log. It returns the bytes between two offsets, and may stop counting at enough. Most sizes
+// come from the partition's bounds.Profile. Size reads only the messages that the profile lacks, and adds them to it:
+// those of native clients, and the last ones of an earlier gateway.
 func (l cleanerLog) Size(ctx context.Context, from, to, enough int64, throttle *compaction.Throttle) (size int64, _ error) {
 	p := l.p
 	view, cut, err := l.baseFrom(ctx, from)
@@ -27,7 +28,7 @@ func (l cleanerLog) Size(ctx context.Context, from, to, enough int64, throttle *
 		if size += known; gap.Start == gap.End || size >= enough {
 			break
 		}
-		// A chunk at a time, so that the profile shows where the large messages are.
+		// Read one chunk of the gap at a time, so that the profile shows where the large messages are.
 		read := bounds.Span{First: gap.Start, Next: gap.End}
 		err = p.scanner.Scan(ctx, gap.Start, gap.End, func(m *message.Message) bool {
 			if read.Bytes += message.Size(m); read.Bytes >= bounds.ScanBytes {

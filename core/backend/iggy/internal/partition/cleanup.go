@@ -20,6 +20,10 @@ import (
 	"github.com/iggykafka/gateway/core/record"
 )
 
+// This file adapts a Partition to the two background jobs that remove records: the cleaner, which compacts logs
+// (cleanerLog), and retention (retentionLog). The interfaces cleaner.Log and retention.Log describe the methods. More
+// of them are in cleanersize.go and reclaim.go.
+
 // Hidden returns the number of offsets that Iggy stores and Kafka clients do not see. It
 // sends no request, and returns 0 while the log's start is unknown.
 func (p *Partition) Hidden() int64 {
@@ -39,11 +43,15 @@ func (p *Partition) OffsetsPerMessage() float64 {
 // ForCleaner returns the partition as the cleaner uses it.
 func (p *Partition) ForCleaner() cleaner.Log { return cleanerLog{p} }
 
+// cleanerLog implements cleaner.Log. Its methods read the offsets below the cut from the base, and the others from the
+// log.
 type cleanerLog struct{ p *Partition }
 
 func (l cleanerLog) Extent(ctx context.Context) (cleaner.Extent, error) {
 	p := l.p
-	if s := p.bounds.Snapshot(); s.StartAt.IsZero() || !s.OffsetsKnown() || s.Refusal != nil { // only a poll shows that the records are back
+	// Poll if the bounds are unknown. Poll for a refused partition too, because only a poll shows that its records are
+	// back.
+	if s := p.bounds.Snapshot(); s.StartAt.IsZero() || !s.OffsetsKnown() || s.Refusal != nil {
 		if _, err := p.Bounds(ctx); err != nil && s.Refusal == nil {
 			return cleaner.Extent{}, err
 		}
@@ -51,7 +59,7 @@ func (l cleanerLog) Extent(ctx context.Context) (cleaner.Extent, error) {
 	if err := p.loss.CheckBase(ctx); err != nil {
 		return cleaner.Extent{}, fmt.Errorf("%w: the partition is not served: %v", backend.ErrUnavailable, err)
 	}
-	// The end may lack the latest messages of native clients. They have no keys.
+	// The known end may lack the latest messages of native clients. That does not matter, because they have no keys.
 	b, s := p.txns.StableWithSnapshot()
 	if s.Refusal != nil || s.Frozen {
 		return cleaner.Extent{}, fmt.Errorf("%w: the partition is not served", backend.ErrUnavailable)
@@ -63,7 +71,7 @@ func (l cleanerLog) Extent(ctx context.Context) (cleaner.Extent, error) {
 	return cleaner.Extent{Start: b.Start, End: b.LastStable, Stored: s.Head.Offset, MeanSize: size, PerMessage: p.bounds.Sizes.MeanSize() / size}, nil
 }
 
-// baseFrom returns the base if it has an offset, and the offset from which the log is read.
+// baseFrom returns the cut, and also the base if offset is below the cut. Otherwise view is nil.
 func (l cleanerLog) baseFrom(ctx context.Context, offset int64) (view *base.View, cut int64, err error) {
 	state := l.State()
 	if cut = state.Base().Cut; offset < cut {
@@ -136,15 +144,18 @@ func (l cleanerLog) AppendedSince(ctx context.Context, ms int64) (int64, error) 
 
 func (l cleanerLog) State() *cleaner.State { return l.p.hidden.Compaction.Load() }
 
-// SaveState relies on the journal's order. A truncation replaces the state before it
-// commits, so this change is either not made or deleted by the truncation's commit.
+// SaveState stores and applies the state next, unless old is no longer current.
+//
+// A truncation may run at the same time. It replaces the state in memory first, and then commits the deletion of the
+// stored one. The journal applies changes in order. So either the check below sees the new state and stores nothing,
+// or the truncation's commit comes later, and deletes what was stored here.
 func (l cleanerLog) SaveState(ctx context.Context, old, next *cleaner.State) error {
 	p := l.p
 	err := p.Journal.Amend(ctx, func() []journal.Change {
 		if p.Deleted() || p.hidden.Compaction.Load() != old {
 			return nil
 		}
-		// The journal may have another base than old, if the outcome of a commit was unknown.
+		// Store the base too if it differs. After a commit of unknown outcome, the journal may have another than old.
 		return append(p.Unsaved(metastore.SetBase(p.ID, next.Base())), journal.Change{Key: p.Key(metastore.KeyCompacted), Value: next.Bytes()})
 	})
 	if err != nil {
@@ -160,8 +171,8 @@ func (l cleanerLog) SaveState(ctx context.Context, old, next *cleaner.State) err
 // outcomes returns a function that tells compaction how the transactions of batches ended.
 // The offsets of successive calls must ascend.
 //
-// A marker is removed like an aborted record. Consumers need it only to stop skipping its
-// aborted records, and those are hidden in the same step.
+// A marker is removed like an aborted record. Consumers need a marker only to stop skipping the aborted records before
+// it, and those are hidden in the same step.
 func outcomes(stable backend.Stable) func(b record.Batch, transactional bool) compaction.Outcome {
 	find := stable.AbortFinder()
 	return func(b record.Batch, transactional bool) compaction.Outcome {
@@ -181,12 +192,13 @@ func outcomes(stable backend.Stable) func(b record.Batch, transactional bool) co
 // ForRetention returns the partition as one round of retention uses it.
 func (p *Partition) ForRetention() retention.Log { return &retentionLog{p: p} }
 
-// retentionLog shows retention positions in place of offsets, because Iggy's statistics count those.
+// retentionLog implements retention.Log. Where that interface speaks of offsets, retentionLog passes Iggy's positions,
+// because retention compares them with Iggy's statistics, which count messages.
 type retentionLog struct {
 	p *Partition
-	// These are from when Bounds was called.
+	// Bounds sets these fields.
 	truncations int
-	start       int64 // an offset
+	start       int64 // the log start offset, and not a position
 }
 
 func extent(from, to int64) bounds.Extent {
@@ -204,10 +216,11 @@ func (l *retentionLog) Bounds(ctx context.Context) (backend.Bounds, error) {
 	return backend.Bounds{Start: int64(span.Start), End: int64(span.End)}, err
 }
 
-// KnownStart returns an offset, because its position may take a request.
+// KnownStart returns an offset, unlike the other methods, because finding its position may take a request.
 func (l *retentionLog) KnownStart() int64 { return l.p.CachedBounds().Start }
 
-// NotBefore needs known bounds, so that the first round after a start polls them and finds a loss.
+// NotBefore returns a time before which no stored message was appended. ok is false until the bounds are known. That
+// makes the first round of retention after a start poll each partition, and so find any loss.
 func (l *retentionLog) NotBefore() (ms int64, ok bool) {
 	s, t := l.p.bounds.Snapshot(), l.p.Topic()
 	if t == nil || !s.BoundsKnown() {
@@ -259,7 +272,7 @@ func (p *Partition) firstAppended(ctx context.Context, span bounds.Extent) (ms i
 	return p.env.cfg.Clock.LocalMs(m.Header.Timestamp), true, nil
 }
 
-// appendedSince returns the first visible position that the server stored at such a time or later.
+// appendedSince returns the first visible position that the server stored at ms or later, by the gateway's clock.
 func (p *Partition) appendedSince(ctx context.Context, ms int64) (message.Position, error) {
 	b := p.CachedBounds()
 	span, err := format.Span(ctx, p.format, b.Start, b.End)

@@ -23,8 +23,8 @@ import (
 // maxBatchAge is the longest time between the appends of two records in one batch of a base.
 const maxBatchAge = 5 * time.Second
 
-// copier copies the batches that consumers get into a new base. It builds them as a fetch does, but
-// leaves the cache to the consumers.
+// copier does the copy of a rewrite (see rewriter.go): it writes the batches that consumers get into a new base. It
+// builds them as a fetch does, but does not use the cache, which would displace the consumers' batches.
 type copier struct {
 	p        *Partition
 	state    *cleaner.State
@@ -32,8 +32,8 @@ type copier struct {
 	throttle *compaction.Throttle
 
 	outcome func(b record.Batch, transactional bool) compaction.Outcome
-	next    int64 // follows the last batch
-	counted int64 // the records that the last pass has judged
+	next    int64 // the offset after the last copied batch
+	counted int64 // the copied records before state.Clean(), which must be as many as compaction has kept
 }
 
 // run copies the old base, and then the log up to the cut.
@@ -63,11 +63,13 @@ func (c *copier) run(ctx context.Context, cut int64) error {
 	return nil
 }
 
+// copyLog copies the log's visible records from offset at up to cut.
 func (c *copier) copyLog(ctx context.Context, at, cut int64) error {
 	f := c.p.format
 	c.p.bounds.Sizes.Seed(ctx)
 	for at < cut {
-		// To skip hidden offsets can take a search, which costs more than one further response.
+		// Skipping hidden offsets can take a search, which costs more than reading one more response. So they are
+		// skipped only if they fill more than a response, or if Iggy has deleted them.
 		count := max(1, min(int64(bounds.ScanBytes/f.OffsetSize()), bounds.ScanMessages*int64(c.p.OffsetsPerMessage())))
 		if visible := c.state.NextVisible(at); visible-at > count || at < c.p.bounds.Snapshot().Head.Offset {
 			if at = visible; at >= cut {
@@ -89,8 +91,8 @@ func (c *copier) copyLog(ctx context.Context, at, cut int64) error {
 	return nil
 }
 
-// copyResponse keeps messages apart that were not appended at about the same time, because a batch of a base
-// expires with its last record.
+// copyResponse copies the messages of a response in groups that were appended within maxBatchAge. A batch of a base
+// expires with its last record, so it must not combine old records with much newer ones.
 func (c *copier) copyResponse(ctx context.Context, response driver.Polled) error {
 	defer response.Release()
 	for rest := response.Messages; len(rest) > 0; {
@@ -106,6 +108,7 @@ func (c *copier) copyResponse(ctx context.Context, response driver.Polled) error
 	return nil
 }
 
+// copyMessages builds batches from messages, and adds each with the append time of its last message.
 func (c *copier) copyMessages(ctx context.Context, messages []message.Message) error {
 	type appended struct{ offset, ms int64 }
 	times := make([]appended, len(messages))
@@ -131,7 +134,8 @@ func (c *copier) copyMessages(ctx context.Context, messages []message.Message) e
 	return err
 }
 
-// add adds a batch to the base. That clears its producer, so it must not be a marker, or depend on one.
+// add checks a batch, counts its records, and adds it to the base. A base stores no producer IDs and no markers, so it
+// can take only batches that are committed, or are not part of a transaction.
 func (c *copier) add(ctx context.Context, e base.Entry) error {
 	if e.BaseOffset < c.next || !e.ValidCRC() || c.outcome(e.Batch, e.Transactional()) != compaction.Committed {
 		return fmt.Errorf("%w: the batch at offset %d is out of order, corrupt or not committed", cleaner.ErrMiscounted, e.BaseOffset)

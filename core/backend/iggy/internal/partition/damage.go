@@ -15,8 +15,13 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/stored"
 )
 
-// This file is what an operator sees and decides when a partition has lost records, or has a
-// pending hole (see bounds.Holes).
+// This file lets an operator see and accept the losses of a partition (`topics accept-loss`). A partition can have
+// several, which are presented one at a time, in this order:
+//
+//   - A loss for which the whole partition is refused, such as a truncation.
+//   - A page of its base that cannot be read.
+//   - A pending hole: messages of its log that cannot be read (see bounds.Holes).
+//   - Missing records at the start of its log (see audit.go).
 
 // Refused returns the number of partitions that have lost records, or that take no writes because
 // their end or their transactions lie in a hole.
@@ -78,12 +83,12 @@ func (l *Logs) AcceptLoss(ctx context.Context, id backend.Partition, principal s
 			return p.auditor.accept(ctx, principal)
 		}
 		accepted, err := p.loss.Accept(ctx, found, principal)
-		if recovery.IsFindingOutdated(err) {
+		if recovery.IsFindingOutdated(err) { // the partition has changed since the loss was found
 			opened = nil
 			continue
 		}
 		if err == nil && found.Refused {
-			err = poll() // what the loss has interrupted
+			err = poll() // the loss has interrupted the first poll, so complete it
 		}
 		if err != nil && !stored.IsHoleError(err) {
 			return backend.Loss{}, err
@@ -92,8 +97,9 @@ func (l *Logs) AcceptLoss(ctx context.Context, id backend.Partition, principal s
 	}
 }
 
-// findLoss returns the first loss of a partition: the one for which use is refused, a damaged page of its
-// base, or a hole. Without any, it returns the error of use.
+// findLoss returns the first loss of a partition, other than one at the start of its log. It first calls use, which
+// polls the log, and fails with a loss.Refusal if the partition is refused. If there is no loss, the error is that of
+// use.
 func (l *Logs) findLoss(ctx context.Context, id backend.Partition, use func() error) (p *Partition, found loss.Finding, err error) {
 	if p = l.find(id); p != nil {
 		p.loss.RecheckBase(ctx)
@@ -130,8 +136,8 @@ func (p *Partition) findHole(ctx context.Context) (found loss.Finding, _ error) 
 	return found, err
 }
 
-// checkAllHoles is checkHoles for the partitions that have any, and reads damaged pages again. After an
-// error, the next call tries again.
+// checkAllHoles reads the pending holes and damaged pages of all partitions again, in case the disk has recovered.
+// After an error, the next call tries again.
 func (l *Logs) checkAllHoles(ctx context.Context) {
 	for p := range l.all() {
 		page, damaged := p.loss.DamagedPage()
@@ -150,9 +156,9 @@ func (l *Logs) checkAllHoles(ctx context.Context) {
 	}
 }
 
-// checkHoles forgets the pending holes that have become readable, and reports the offsets of the
-// others. Unless thorough is true, a hole is measured again only if one of its ends is readable.
-// p.loss.HolesLock is held.
+// checkHoles forgets the pending holes that have become readable. For the others, it finds their Kafka offsets, and
+// logs them if they have changed. Unless thorough is true, it searches for a hole's end again only if the hole's last
+// message has become readable. The caller holds p.loss.HolesLock.
 func (p *Partition) checkHoles(ctx context.Context, thorough bool) error {
 	if err := p.followLog(ctx); err != nil && !errors.Is(err, driver.ErrFailedRead) {
 		return err
@@ -187,7 +193,8 @@ func (p *Partition) checkHoles(ctx context.Context, thorough bool) error {
 	return nil
 }
 
-// numberHole returns a hole with its offsets.
+// numberHole returns h with its Kafka offsets, From and To. To is backend.UnknownEnd if the hole ends the log, and so
+// leaves the log end offset unknown.
 func (p *Partition) numberHole(ctx context.Context, h bounds.Hole) (_ bounds.Hole, err error) {
 	if h.From, err = p.format.OffsetAt(ctx, h.First); err == nil {
 		h.To, err = p.format.OffsetAt(ctx, h.Next)

@@ -12,19 +12,20 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/writer"
 )
 
-// A transaction can end while one of its topics has disappeared. To wait for the topic would block
-// the producer, perhaps for ever. To drop the marker would let the producer's next marker decide these
-// records, if the topic returns. So the journal keeps the marker, and the partition writes it before
-// it serves anything else.
+// A transaction can end while one of its topics has disappeared from Iggy, but may still return. Waiting for the topic
+// would block the producer, perhaps for ever. Dropping the marker would be wrong too: if the topic returned, the
+// producer's next marker would commit or abort these records as well. So the marker is "deferred". The journal keeps
+// it, and the partition writes it before it serves anything else.
 
-// deferredMarkers is a partition's knowledge of such markers.
+// deferredMarkers tells a partition whether it has to look for deferred markers in the journal.
 type deferredMarkers struct {
-	// unchecked is not 0 while the journal may have some.
+	// unchecked is above 0 while the journal may have some. It is a counter, so that a marker which is deferred during
+	// writeDeferredMarkers is not forgotten.
 	unchecked atomic.Int64
 	writing   part.Mutex
 }
 
-// deferMarker handles a marker whose topic was not found. It returns cause if the topic is deleted.
+// deferMarker stores a marker whose topic was not found. If the topic is deleted for good, it returns cause instead.
 func (l *Logs) deferMarker(ctx context.Context, m backend.Marker, cause error) error {
 	if !l.env.Meta.HasTopic(m.Partition.Topic) {
 		return cause
@@ -36,7 +37,8 @@ func (l *Logs) deferMarker(ctx context.Context, m backend.Marker, cause error) e
 	return part.TranslateUnsent(err)
 }
 
-// writeDeferredMarkers returns nil if the partition has none left, or takes no writes because of a loss.
+// writeDeferredMarkers writes the partition's deferred markers, and removes them from the journal. If the partition is
+// refused because of a loss, it keeps them and returns nil.
 func (p *Partition) writeDeferredMarkers(ctx context.Context) error {
 	if p.deferred.unchecked.Load() == 0 {
 		return nil
@@ -54,7 +56,7 @@ func (p *Partition) writeDeferredMarkers(ctx context.Context) error {
 	for _, err := range appendMarkers(ctx, own, markers, p.env.Now()) {
 		switch {
 		case errors.As(err, new(loss.Refusal)):
-			return nil // the caller may be about to accept it
+			return nil // the caller may be about to accept the loss
 		case err != nil && !errors.Is(err, backend.ErrInvalidProducerEpoch) && !errors.Is(err, backend.ErrCoordinatorFenced):
 			return part.TranslateUnsent(err)
 		}

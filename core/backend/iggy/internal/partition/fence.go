@@ -19,9 +19,13 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/journal"
 )
 
-// If its Deps.Term fences, a partition gets a fence (see package fence) before its first use, and
-// another after every unanswered send. Whatever is below a fence counts, and the writer finds
-// it there. Whatever arrives later is void, so its batch can be sent again.
+// Iggy cannot reject a write, so a send of a former leader, or one that this gateway has given up, can still arrive. A
+// fence (see package fence) makes that harmless. It is a position in the journal, from which readers skip the messages
+// that were sent before the fence was stored.
+//
+// If Deps.Term uses fences, a partition gets one before its first use, and another after every send that gets no
+// response. If that send lies below the fence, it counts, and the writer finds it there. If it arrives later, it is
+// skipped. So the writer can safely send a batch again that it does not find.
 
 // fenceWorkers is the number of partitions that FenceAll handles at a time.
 const fenceWorkers = 8
@@ -34,8 +38,8 @@ type fenceBounds interface {
 
 // fencer adds a partition's fences.
 //
-// Invariant: a fence is at the end of the log as readers know it. That end stands still from the
-// choice of a fence until the journal has it.
+// Invariant: a fence lies at the end of the log as readers know it. That end does not advance between the choice of a
+// fence and its commit to the journal.
 type fencer struct {
 	who        *part.Identity
 	bounds     fenceBounds
@@ -45,16 +49,17 @@ type fencer struct {
 	suspension *recovery.Suspension
 	term       *fence.Term
 	barrier    driver.Barrier
-	acquired   bool // from another active gateway
+	acquired   bool // the controller has assigned the partition to this gateway
 
 	ready atomic.Bool // the latest fence is of this term
 
 	busy part.Mutex // held while a fence is added; it guards pending
-	// pending is a list whose commit has not succeeded yet. It may be in the journal already.
+	// pending is the list with the new fence, until its commit succeeds. After an error, the journal may have it
+	// nevertheless, so the next attempt commits the same list.
 	pending fence.List
 }
 
-// fence makes sure that the partition has a fence of this term, or adds another one.
+// fence makes sure that the partition has a fence of this term. If another is true, it adds one in any case.
 func (f *fencer) fence(ctx context.Context, another bool) error {
 	if f.ready.Load() && !another {
 		return nil
@@ -88,8 +93,8 @@ func (f *fencer) commit(ctx context.Context) error {
 	return nil
 }
 
-// planFence chooses the next fence, and stops the log end offset there. Until the fence is
-// stored, nobody can tell whether a later message is void.
+// planFence chooses the next fence, and keeps the known end from advancing past it. Until the fence is stored, a
+// reader could not tell whether a later message has to be skipped.
 func (f *fencer) planFence(ctx context.Context) error {
 	if err := f.findEnd(driver.WithCause(ctx, driver.CauseFence)); err != nil {
 		return err
@@ -103,19 +108,19 @@ func (f *fencer) planFence(ctx context.Context) error {
 	return nil
 }
 
-// findEnd asks the server where the log ends. Only a term's first fence needs the start too, whose
-// poll downloads a message of any size.
+// findEnd asks the server where the log ends. For the first fence of a term, it asks for the start too. Later fences
+// do without that, because the poll downloads the log's first message, which can be large.
 func (f *fencer) findEnd(ctx context.Context) error {
 	if f.ready.Load() {
 		_, err := f.log.RefreshEnd(ctx)
 		return err
 	}
-	if f.acquired { // for a single gateway, the start has done it
+	if f.acquired { // a single gateway has restored all suspensions when it started
 		if err := f.suspension.Restore(ctx); err != nil {
 			return part.TranslateUnsent(err)
 		}
 	}
-	// The first fence must not lie below what a predecessor has acknowledged.
+	// The first fence must not lie below what a former leader has acknowledged, so a node that lags has to catch up.
 	if err := f.barrier.Sync(ctx, f.who.IggyTopic, f.who.Index); err != nil {
 		return f.log.PollError(err)
 	}
@@ -123,11 +128,11 @@ func (f *fencer) findEnd(ctx context.Context) error {
 	return err
 }
 
-// FenceAll fences every partition, so that late writes are void in idle ones too. It returns
-// when all are done, are broken or are gone, or when ctx ends.
+// FenceAll fences every partition, so that late writes are skipped even in those that no client uses. It returns when
+// each partition is fenced or has a permanent error, or when ctx ends.
 func (l *Logs) FenceAll(ctx context.Context) { fenceEach(ctx, l.all()) }
 
-// fenceEach goes through partitions again after each failure.
+// fenceEach fences partitions concurrently. While any of them fails with a temporary error, it tries all again.
 func fenceEach(ctx context.Context, partitions iter.Seq[*Partition]) {
 	for range part.Backoff.Attempts(ctx) {
 		var workers errgroup.Group

@@ -49,7 +49,7 @@ type Epochs interface {
 
 // Deps are the dependencies of Logs.
 type Deps struct {
-	// Server is used only behind a fence.Guard with Lease.
+	// Server is the connection to Iggy. Logs uses it only through a fence.Guard, which checks Lease.
 	Server  driver.Driver
 	Lease   fence.Lease
 	Catalog Catalog
@@ -59,19 +59,21 @@ type Deps struct {
 	Guard   *diskguard.Guard
 	Tasks   *tasks.Group
 	Log     *zap.Logger
-	// FailedReads gets the failed reads that Server does not report as such.
+	// FailedReads counts the cases in which Server returns no messages and no error, although it should have some.
 	FailedReads *stored.FailedReads
 	// Now is the clock for append times.
 	Now func() time.Time
 	// Generation is driver.Driver.Generation.
 	Generation func() uint64
-	// Term fences late writes, unless it is fence.NoTerm. Lease must be timed if the term stamps.
+	// Term is the term of this gateway's fences, or fence.NoTerm for none. If messages carry its epoch, Lease must be
+	// timed.
 	Term *fence.Term
-	// ProducerIDs spares new producers the search for their earlier batches.
+	// ProducerIDs tells which producers are new, so that the writer need not search the log for their earlier batches.
 	ProducerIDs writer.ProducerIDs
 }
 
-// shared is what partitions are built from. Each has a copy that is bound to its tenure.
+// shared holds the dependencies from which partitions are built. Each partition has a copy, whose Server, Meta and
+// Tasks work only during its tenure.
 type shared struct {
 	Deps
 	cfg    Config
@@ -93,7 +95,7 @@ type resources struct {
 	resent  atomic.Int64 // batches that were sent again because of a torn write
 }
 
-// topicStats is what the partitions of a topic share.
+// topicStats is the state that the partitions of a topic share: the topic statistics, the format and some counters.
 type topicStats struct {
 	*bounds.Stats
 	kind      format.Kind
@@ -139,8 +141,8 @@ func New(cfg Config, deps Deps) *Logs {
 	return l
 }
 
-// Update implements catalog.Partitions for a gateway that leads them all. A partition lives as long as
-// its topic has the same id and the same name in Iggy.
+// Update implements catalog.Partitions for a gateway that leads all partitions. An existing Partition is kept for as
+// long as its topic has the same ID and the same name in Iggy.
 func (l *Logs) Update(changed catalog.Changes) {
 	l.update(changed, func(id backend.Partition, old *Partition, stats *topicStats) *Partition {
 		if old != nil {
@@ -150,7 +152,8 @@ func (l *Logs) Update(changed catalog.Changes) {
 	})
 }
 
-// openFunc returns the partition to serve: old, a new one, or nil for none. old may be nil.
+// openFunc decides what serves a partition after a change of its topic. old is the Partition so far, or nil. The
+// result is old, a new Partition, or nil if this gateway does not serve it.
 type openFunc func(id backend.Partition, old *Partition, stats *topicStats) *Partition
 
 // update replaces some topics, and closes the partitions that they no longer have. Calls must not overlap.
@@ -199,7 +202,8 @@ func (l *Logs) update(changed catalog.Changes, open openFunc) {
 			}
 		}
 		if !gone && t.Info.Partitions < old.Info.Partitions {
-			// If they are added again, the journal has to show that groups have read other records there.
+			// Save the ends of the removed partitions. If they are added again, those ends show that the offsets of
+			// consumer groups refer to other records.
 			first, _ := search(old.Partitions, int64(t.Info.Partitions))
 			l.env.Tasks.Go(func(ctx context.Context) {
 				// A shutdown waits for this write, because its own checkpoint lacks these partitions.
@@ -227,8 +231,9 @@ func (l *Logs) all() iter.Seq[*Partition] {
 	}
 }
 
-// Get returns a partition, without a request if it is known. Its errors are those of
-// catalog.Catalog.CheckPartition, and of a poll if the partition has no fence yet.
+// Get returns a partition that is ready for requests. Usually that takes no request. Before the first use, Get stores
+// the partition's fence, checks its base, completes a change to or from a mirror, and writes deferred markers. Its
+// errors are those of catalog.Catalog.CheckPartition, and those of these steps.
 func (l *Logs) Get(ctx context.Context, id backend.Partition) (*Partition, error) {
 	if err := l.env.Catalog.CheckPartition(ctx, id); err != nil {
 		return nil, err
@@ -270,7 +275,7 @@ func (l *Logs) find(id backend.Partition) *Partition {
 	return nil
 }
 
-// find returns the one of a Topic's partitions that has an index, or nil.
+// find returns the partition with an index from a Topic's list, or nil.
 func find(partitions []*Partition, index int64) *Partition {
 	if i, ok := search(partitions, index); ok {
 		return partitions[i]
@@ -302,6 +307,7 @@ func (l *Logs) Append(ctx context.Context, batches []backend.Append) []backend.A
 	return writer.Append(ctx, l.writerOf, batches)
 }
 
+// writerOf is the writer.Lookup of all partitions.
 func (l *Logs) writerOf(ctx context.Context, id backend.Partition) (*writer.Writer, error) {
 	p, err := l.Get(ctx, id)
 	if err != nil {
@@ -310,7 +316,7 @@ func (l *Logs) writerOf(ctx context.Context, id backend.Partition) (*writer.Writ
 	return p.Writer, p.CheckWritable()
 }
 
-// Envelopes returns the number of records that this process has stored in an envelope.
+// Envelopes returns the number of records that this process has stored in an envelope; see package message.
 func (t *Topic) Envelopes() int64 { return t.stats.envelopes.Count.Load() }
 
 // NativeMessages returns how many messages of native clients have been found in the partitions that

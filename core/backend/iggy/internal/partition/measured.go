@@ -11,10 +11,14 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/message"
 )
 
-// A stored measurement is true as long as the log has the same first position, and the same messages up
-// to the measured end. The append time of the last of them shows that, whatever losses were accepted
-// meanwhile, and by whichever release.
+// A rewrite begins with a measurement of the log's sealed segments, and may then have to wait (see package rewrite).
+// This file stores that measurement in the journal, so that the next leader can continue with it.
+//
+// A stored measurement holds as long as the log has the same first position, and the same messages up to the measured
+// end. So it is stored with the append time of the last of those messages. If the message there still has that time,
+// the log is the same, whatever losses were accepted meanwhile, and by whichever release.
 
+// Remember implements cleaner.Rewriter.
 func (w *rewriter) Remember(ctx context.Context, m cleaner.Measured) (cleaner.Measured, error) {
 	appended, err := w.lastAppended(ctx, m.Sample.End)
 	if err != nil {
@@ -34,6 +38,7 @@ func (w *rewriter) Remember(ctx context.Context, m cleaner.Measured) (cleaner.Me
 	return m, err
 }
 
+// Recall implements cleaner.Rewriter.
 func (w *rewriter) Recall(ctx context.Context) (*cleaner.Measured, error) {
 	truncations, stored := w.p.bounds.TruncationCount(), w.p.Cleanup().Measured
 	if stored.Appended == 0 || stored.First != w.p.bounds.Positions().Start {
@@ -47,16 +52,17 @@ func (w *rewriter) Recall(ctx context.Context) (*cleaner.Measured, error) {
 	return &m, nil
 }
 
-// measured interprets a sample of a log that ended at an offset.
+// measured turns a sample of the segments into a measurement. end is the log end offset at the time of the sample.
 func (w *rewriter) measured(sample cleaner.Sample, end int64, truncations int) cleaner.Measured {
 	m := cleaner.Measured{Segments: rewrite.Segments{Sealed: int64(sample.Count), End: end}, Sample: sample, Truncations: truncations}
-	if !w.p.format.IsBatchFormat() && m.Sealed > 0 { // see Delete
+	// In the record format, the last sealed segment may have to stay; see Delete.
+	if !w.p.format.IsBatchFormat() && m.Sealed > 0 {
 		m.Sealed, m.Kept = m.Sealed-1, true
 	}
 	return m
 }
 
-// lastAppended returns the server's time of the message before a position, or 0 if the log lacks it.
+// lastAppended returns the append time of the message before position end, or 0 if the log lacks that message.
 func (w *rewriter) lastAppended(ctx context.Context, end message.Position) (uint64, error) {
 	polled, err := w.p.log.Peek(ctx, iggcon.OffsetPollingStrategy(uint64(max(end-1, 0))), 1) // #nosec G115 -- not negative
 	defer polled.Release()

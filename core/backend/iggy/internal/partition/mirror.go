@@ -15,10 +15,13 @@ import (
 	"github.com/iggykafka/gateway/internal/storage/leaderepoch"
 )
 
-// A partition of a mirror topic takes only imports, and all of its records are in leader epoch 0.
-// Becoming a mirror and being promoted are transitions, which the partition completes before it
-// serves another request. Neither is stored: a partition that is opened again gets a new leader
-// epoch and a fence anyway.
+// A mirror is a topic that copies its records, with their offsets, from a source. Its partitions take only those
+// "imports", and no Produce, and all their records are in leader epoch 0. To "promote" a mirror is to make it a normal
+// topic.
+//
+// Becoming a mirror and being promoted are "transitions". Both raise the leader epoch, and a partition completes a
+// transition before it serves another request. A pending transition is not stored, because a partition that is opened
+// again gets a new leader epoch and a fence in any case.
 
 // mirrorWorkers is the number of partitions that one call imports into or settles at a time.
 const mirrorWorkers = 32
@@ -52,7 +55,7 @@ func (p *Partition) setTopic(t *catalog.Topic) {
 	}
 }
 
-// completeTransition does the pending transition, if there is one.
+// completeTransition carries out the pending transition, if there is one.
 func (p *Partition) completeTransition(ctx context.Context) error {
 	if p.mirror.pending.Load() == nil {
 		return nil
@@ -82,18 +85,19 @@ func (p *Partition) completeTransition(ctx context.Context) error {
 
 // drainImports returns when no import into a promoted partition can take effect any more.
 func (p *Partition) drainImports(ctx context.Context) error {
-	if _, err := p.log.PollStartAndEnd(ctx); err != nil { // AcceptLoss needs the finding of a new poll
+	// If the log has lost records, AcceptLoss needs the error of a new poll, and not a remembered one.
+	if _, err := p.log.PollStartAndEnd(ctx); err != nil {
 		return err
 	}
-	// The writer refuses this import once it knows the outcome of all earlier ones.
+	// Queue an empty import. The writer refuses it with ErrNotMirror, but only once all earlier imports have ended.
 	if got := p.Writer.Import(ctx, backend.Import{Partition: p.ID}); !errors.Is(got.Err, backend.ErrNotMirror) {
 		return part.TranslateUnsent(got.Err)
 	}
 	return p.trimming.Await(ctx)
 }
 
-// raiseEpoch makes the leader epoch exceed another. Where a topic's partitions share one epoch,
-// the first of them raises it.
+// raiseEpoch makes the leader epoch exceed above. If all partitions of the topic share one epoch, the first to get
+// here raises it, and the others find it high enough.
 func (p *Partition) raiseEpoch(ctx context.Context, above int32) error {
 	return p.env.checkpointing.Exclusively(ctx, func() error {
 		if p.bounds.History.Current() > above {
@@ -121,7 +125,7 @@ func (p *Partition) RaiseEpoch(ctx context.Context, source string, sourceEpoch i
 
 // CheckWritable returns backend.ErrMirror if the partition takes only imports.
 func (p *Partition) CheckWritable() error {
-	if p.bounds.History.Importing() { // unlike the topic, it shows whether a promotion is complete
+	if p.bounds.History.Importing() { // this stays true until a promotion is complete, unlike the topic's config
 		return backend.ErrMirror
 	}
 	return nil
@@ -147,6 +151,7 @@ func (l *Logs) Import(ctx context.Context, imports []backend.Import) []backend.I
 	return results
 }
 
+// importOne stores the batches of one import, and then moves the log start offset up to that of the source.
 func (l *Logs) importOne(ctx context.Context, in backend.Import) backend.Imported {
 	p, err := l.Get(ctx, in.Partition)
 	if err != nil {
@@ -167,8 +172,8 @@ func (l *Logs) importOne(ctx context.Context, in backend.Import) backend.Importe
 	return got
 }
 
-// Settle completes the transitions of partitions whose topic has become a mirror, or has been
-// promoted. It fails if this gateway does not lead them, or has not seen that change.
+// Settle completes the transitions of partitions whose topic has become a mirror (mirrored is true), or has been
+// promoted. It fails if this gateway does not lead them, or has not seen that change yet.
 func (l *Logs) Settle(ctx context.Context, ids []backend.Partition, mirrored bool) error {
 	workers, ctx := errgroup.WithContext(ctx)
 	workers.SetLimit(mirrorWorkers)
@@ -176,7 +181,7 @@ func (l *Logs) Settle(ctx context.Context, ids []backend.Partition, mirrored boo
 		workers.Go(func() error {
 			p, err := l.Get(ctx, id)
 			if _, refused := errors.AsType[loss.Refusal](err); refused {
-				if p = l.find(id); p != nil && p.mirror.pending.Load() == nil { // the refusal holds up no transition
+				if p = l.find(id); p != nil && p.mirror.pending.Load() == nil { // a refused partition may still have completed its transition
 					err = nil
 				}
 			}

@@ -9,6 +9,8 @@ import (
 	"github.com/iggykafka/gateway/internal/health/problem"
 )
 
+// This file translates the state of partitions into the problems that `cluster health` reports.
+
 var unsaved = problem.Cause{
 	Kind: problem.StorageFailed, Message: "takes no records, because the Iggy server failed to write to its disk",
 	Remedy: "free disk space and restart the Iggy server",
@@ -19,7 +21,7 @@ var missingStart = problem.Cause{
 	Remedy: "restore Iggy's files, or stop the Iggy node that lacks them, or " + problem.AcceptLostStart,
 }
 
-// undeleted has the problems of the cleaner for which the gateway holds a deletion back.
+// undeleted maps the cleaner's reasons for not deleting segments to the problems that are reported for them.
 var undeleted = map[cleaner.Problem]problem.Cause{
 	cleaner.Unpinned: {
 		Kind: problem.DiskNotFreed, Message: "frees no disk space, because an Iggy node that is down or behind could delete too much",
@@ -31,7 +33,7 @@ var undeleted = map[cleaner.Problem]problem.Cause{
 	},
 }
 
-// Outages returns the partitions that cannot take or serve records, or free their disk space, without a request.
+// Outages returns the partitions that cannot take records, serve them, or free their disk space. It sends no request.
 func (l *Logs) Outages() (outages []problem.Outage) {
 	for p := range l.all() {
 		if found := p.loss.KnownLoss(); found.Cause != "" {

@@ -19,8 +19,8 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/writer"
 )
 
-// Partition is the log of one partition, made of the types of the packages below this one. It is
-// safe for concurrent use.
+// Partition is the log of one partition. It combines the parts that the package comment lists, and is safe for
+// concurrent use.
 type Partition struct {
 	*part.Identity
 	*reader.Reader
@@ -47,7 +47,8 @@ type Partition struct {
 	mirror   mirrorState
 }
 
-// newPartition builds the parts from the bottom up, and loads their state from the journal.
+// newPartition builds the parts from the bottom up, and loads their state from the journal. The log and the loss
+// handler need each other, so some fields of the handler are set later.
 func newPartition(env *shared, id backend.Partition, stats *topicStats) *Partition {
 	at, index, caps, t := stats.At, uint32(id.Index), &env.caps, env.tenure
 	remedy := remediesOf(caps)
@@ -72,7 +73,7 @@ func newPartition(env *shared, id backend.Partition, stats *topicStats) *Partiti
 	}
 	p.loss.Init()
 	p.deferred.writing, p.mirror.busy = part.NewMutex(), part.NewMutex()
-	p.deferred.unchecked.Store(1)
+	p.deferred.unchecked.Store(1) // an earlier leader may have deferred markers
 	p.log = &stored.Log{
 		Partition: who, Server: env.Server, Barrier: remedy.barrier, StaleReads: caps.StaleReads, Clock: env.cfg.Clock,
 		Bounds: b, Hidden: b.Hidden, Sizes: b.Sizes, Loss: p.loss,

@@ -14,9 +14,11 @@ import (
 // quiesceGrace is how long Quiesce waits beyond the request timeout.
 const quiesceGrace = 2 * time.Second
 
-// Quiesce implements catalog.Partitions. A writer that takes too long is not waited for,
-// but cannot send until release. If the server may still execute one of its requests,
-// Quiesce returns backend.ErrUnavailable.
+// Quiesce implements catalog.Partitions. It stops the sends to a topic until release is called, so that the topic can
+// be deleted. Requests name their topic, so a send after that could reach a new topic of the same name.
+//
+// Quiesce waits for each writer's current attempt. If an attempt takes too long, Quiesce only blocks its further
+// sends. If the server may still execute one of its requests, the error is backend.ErrUnavailable.
 func (l *Logs) Quiesce(ctx context.Context, topic uuid.UUID) (release func(), err error) {
 	t := (*l.topics.Load())[topic]
 	if t == nil {

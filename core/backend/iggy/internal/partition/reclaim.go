@@ -10,6 +10,11 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/message"
 )
 
+// This file has the methods with which the cleaner and retention delete segments and report on their work. See
+// cleanup.go for their types, and package reclaim for the deletion itself.
+
+// DeleteSegments implements cleaner.Log. It deletes the first count segments, which all end before the offset before.
+// It returns cleaner.ErrStale if the log no longer begins at stored, or state is no longer current.
 func (l cleanerLog) DeleteSegments(ctx context.Context, state *cleaner.State, stored, before int64, count uint32) error {
 	p := l.p
 	s := p.bounds.Snapshot()
@@ -20,8 +25,10 @@ func (l cleanerLog) DeleteSegments(ctx context.Context, state *cleaner.State, st
 	return p.segments.Delete(ctx, cleaner.Sample{First: s.Start, End: end.Position, Count: count}, func() bool { return l.State() == state })
 }
 
+// TendPin implements cleaner.Log.
 func (l cleanerLog) TendPin(ctx context.Context) error { return l.p.segments.Tend(ctx) }
 
+// Report implements cleaner.Log. It stores the cleaner's current problem, or clears it if cause is nil.
 func (l cleanerLog) Report(ctx context.Context, problem cleaner.Problem, cause error) {
 	p, now := l.p, l.p.env.Now()
 	_ = p.Journal.ChangeCleanup(ctx, p.ID, func(c *metastore.Cleanup) { // after an error, the next round reports again
@@ -38,11 +45,12 @@ func (l cleanerLog) Report(ctx context.Context, problem cleaner.Problem, cause e
 // Cleanup returns the stored status of compaction. It sends no request.
 func (p *Partition) Cleanup() metastore.Cleanup { return metastore.ReadCleanup(p.Journal, p.ID) }
 
-// EvictedKeys returns how many records that compaction had kept this process has removed for retention.bytes.
+// EvictedKeys returns how many records this process has deleted for retention.bytes although compaction had kept them.
 func (t *Topic) EvictedKeys() int64 { return t.stats.evicted.Load() }
 
-// Evicted counts the live keys from the former log start up to a position. Iggy's size includes the hidden records, so
-// consumers had less than the limit.
+// Evicted is called after retention.bytes has moved the log's start to the position before. In a compacted topic, it
+// counts the deleted records that were the latest of their keys, and notes the time in the journal. Operators need to
+// know that, because the size in Iggy includes hidden records, so the visible ones took less than the limit.
 func (l *retentionLog) Evicted(ctx context.Context, before int64) {
 	p, from, now := l.p, l.start, l.p.env.Now()
 	state, t := p.hidden.Compaction.Load(), p.Topic()

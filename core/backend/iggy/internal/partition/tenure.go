@@ -13,11 +13,9 @@ import (
 	"github.com/iggykafka/gateway/internal/util/tasks"
 )
 
-// tenure is the time in which this gateway leads a partition. The partition reaches
-// Iggy and the journal only through it, and runs its goroutines within it.
-//
-// Invariant: once it has ended, the partition starts no write and gets no response. To the
-// partition that looks like the end of the gateway's lease, which the next leader's fence covers.
+// tenure is the period in which this gateway leads a partition. The partition reaches Iggy and the journal only
+// through its tenure, and runs its goroutines within it. A tenure is stopped in three steps: refuse, end and await.
+// flight.
 type tenure struct {
 	lease  fence.Lease // the gateway's
 	term   *fence.Term
@@ -29,7 +27,7 @@ type tenure struct {
 
 	// refusal is set when the partition stops taking requests. The tenure ends a little later.
 	refusal atomic.Pointer[error]
-	// busy is held shared during the calls that the next leader must not overlap.
+	// busy is read-locked during the calls that have to end before the next leader begins; see During and await.
 	busy iolock.Mutex
 }
 
@@ -62,10 +60,10 @@ func (t *tenure) refused() error {
 	return nil
 }
 
-// end follows refuse. It does not wait.
+// end ends the tenure, and cancels its calls and goroutines without waiting for them. refuse must be called first.
 func (t *tenure) end() { t.tasks.Stop() }
 
-// await follows end. It returns when no commit, barrier or deletion of segments is in flight.
+// await is called after end. It returns when no commit, barrier or deletion of segments is in flight.
 func (t *tenure) await() {
 	t.busy.Lock()
 	//lint:ignore SA2001 the lock is a barrier
@@ -80,16 +78,20 @@ func (t *tenure) Current(ctx context.Context) error {
 	return cmp.Or(t.lease.Current(ctx), t.ended())
 }
 
+// ended returns the error for calls after the end of the tenure, or nil.
 func (t *tenure) ended() error {
 	if t.tasks.Context().Err() == nil {
 		return nil
 	}
-	return t.refused() // nil if the store closes, which still writes its checkpoints
+	// When the store closes, the tasks stop without a refusal. This is nil then, so that the last checkpoints are
+	// written.
+	return t.refused()
 }
 
-// During implements fence.Tenure.
+// During implements fence.Tenure. It runs call unless the tenure has ended, and cancels it if the tenure ends.
 func (t *tenure) During(ctx context.Context, call func(context.Context) error) error {
-	if err := t.ended(); err != nil { // also before the lock, which await may be waiting for
+	// Check before taking the lock too, because that would block while await is waiting for it.
+	if err := t.ended(); err != nil {
 		return err
 	}
 	t.busy.RLock()
@@ -107,7 +109,7 @@ func (t *tenure) During(ctx context.Context, call func(context.Context) error) e
 	return call(ctx)
 }
 
-// tenureJournal takes changes only during a tenure.
+// tenureJournal is a journal that takes changes only during a tenure.
 type tenureJournal struct {
 	metastore.Journal
 	tenure *tenure

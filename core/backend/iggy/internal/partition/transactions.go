@@ -31,11 +31,13 @@ func (l *Logs) WriteMarkers(ctx context.Context, markers []backend.Marker) []err
 	return errs
 }
 
-// saveAborts waits until the journal knows of the written abort markers that keep their producer's
-// epoch, and sets the error of those that it may not know. If Iggy lost such a marker and this gateway
-// crashed, nothing else would tell the next leader that the transaction has ended, and its
-// producer's next commit would include it. A coordinator that restarts finds such a transaction
-// itself, but one on another gateway keeps running.
+// saveAborts waits until the journal's checkpoint includes the abort markers that have just been written. If that
+// fails, it sets their entries in errs. It is only needed for aborts that keep the producer's epoch.
+//
+// Say that Iggy loses such a marker, and this gateway crashes. The next leader sees an open transaction, and the
+// producer's next commit would include the aborted records. A coordinator that restarts with this gateway finds such a
+// transaction itself. But a coordinator on another gateway keeps running, so only the checkpoint can tell the next
+// leader.
 func (l *Logs) saveAborts(ctx context.Context, markers []backend.Marker, errs []error) {
 	var saves sync.WaitGroup // the journal combines their commits
 	for i, m := range markers {
@@ -58,6 +60,7 @@ func (l *Logs) saveAborts(ctx context.Context, markers []backend.Marker, errs []
 	saves.Wait()
 }
 
+// appendMarkers writes markers with the timestamp at, and returns an error or nil for each.
 func appendMarkers(ctx context.Context, writerOf writer.Lookup, markers []backend.Marker, at time.Time) []error {
 	results := writer.AppendMarkers(ctx, writerOf, markers, at.UnixMilli())
 	errs := make([]error, len(results))
@@ -69,8 +72,8 @@ func appendMarkers(ctx context.Context, writerOf writer.Lookup, markers []backen
 	return errs
 }
 
-// followLog brings the index up to the known end of the log. It sends no request if the bounds
-// are known and the index is current. After a stored.HoleError, the index has reached the hole.
+// followLog brings the transaction index up to the known end of the log. It sends no request if the bounds are known
+// and the index is current. If the error is a stored.HoleError, the index has been brought up to the hole.
 func (p *Partition) followLog(ctx context.Context) (err error) {
 	if s := p.bounds.Snapshot(); !s.BoundsKnown() || !s.OffsetsKnown() {
 		if _, err = p.Bounds(ctx); err != nil && !stored.IsHoleError(err) {
@@ -110,8 +113,8 @@ func (p *Partition) TransactionalProducers(ctx context.Context) ([]backend.Trans
 // catchUpWorkers limits the partitions that OpenTransactions reads at once.
 const catchUpWorkers = 16
 
-// OpenTransactions implements backend.Transactions. It leaves out partitions that are not served.
-// A takeover waits for it, and each partition takes several round trips then, so it reads many at once.
+// OpenTransactions implements backend.Transactions. It leaves out the partitions that are not served. A takeover waits
+// for this call, and each partition needs several round trips at that time, so many are read concurrently.
 func (l *Logs) OpenTransactions(ctx context.Context) ([]backend.TransactionalProducer, error) {
 	partitions := slices.Collect(l.all())
 	open := make([][]backend.TransactionalProducer, len(partitions))

@@ -14,10 +14,10 @@ import (
 
 // DeleteRecords moves the log start offset that Kafka clients see, and returns it.
 //
-// Iggy deletes only whole segments, so the journal holds this offset. The records stay in
-// Iggy, and native clients still read them. If Iggy's own start is higher, that one counts.
-// The journal gets the offset even then, because another node or a backup may have the records.
-// A cached batch is served whole even if it begins below the start, as in Kafka.
+// Iggy deletes only whole segments, so the new start is stored in the journal. The records stay in Iggy, and native
+// clients still read them. If Iggy's own start is higher, clients see that one. The journal gets the offset even then,
+// because the records could return from another node or from a backup. As in Kafka, a cached batch is served whole
+// even if it begins below the start.
 func (p *Partition) DeleteRecords(ctx context.Context, before int64) (int64, error) {
 	if err := p.trimming.Lock(ctx); err != nil {
 		return -1, err
@@ -37,12 +37,13 @@ func (p *Partition) DeleteRecords(ctx context.Context, before int64) (int64, err
 	return p.trimAndUnlock(ctx, before, s.TruncationCount)
 }
 
-// storedStart returns the start that the journal has, whatever Iggy has deleted.
+// storedStart returns the log start offset in the journal, which ignores what Iggy itself has deleted.
 func (p *Partition) storedStart() int64 {
 	return max(p.hidden.TrimmedStart.Load(), p.hidden.Compaction.Load().Start())
 }
 
-// keepStart stores a start that Iggy has shown after a number of truncations, so that it does not move back.
+// keepStart stores a start that Iggy has shown, so that it cannot move back when another node takes over. truncations
+// is the TruncationCount at which it was seen. If that has changed, keepStart does nothing.
 func (p *Partition) keepStart(ctx context.Context, start int64, truncations int) error {
 	if err := p.trimming.Lock(ctx); err != nil {
 		return err
@@ -55,8 +56,9 @@ func (p *Partition) keepStart(ctx context.Context, start int64, truncations int)
 	return err
 }
 
-// trimAndUnlock runs trim, and waits for it as long as clients wait for a commit. The trim
-// continues without its caller, so that readers end up seeing what the journal has.
+// trimAndUnlock runs trim in the background, and unlocks p.trimming when that ends. It waits for the result only as
+// long as clients wait for any commit. trim continues after a timeout, because its commit may still succeed, and
+// readers must then see the new start.
 func (p *Partition) trimAndUnlock(ctx context.Context, before int64, truncations int) (int64, error) {
 	ctx, cancel := p.Journal.WithTimeout(ctx)
 	defer cancel()
@@ -80,11 +82,12 @@ func (p *Partition) trimAndUnlock(ctx context.Context, before int64, truncations
 	}
 }
 
-// trim stores the new start and applies it, unless the log has been truncated since the
-// given count. The caller did not mean the records that were appended after that.
+// trim stores the new start and applies it. truncations is the TruncationCount when the caller checked the offset. If
+// the log has been truncated since, the offsets may belong to new records, which the caller did not mean. trim then
+// undoes its commit.
 func (p *Partition) trim(ctx context.Context, before int64, truncations int) error {
 	key := p.Key(metastore.KeyStart)
-	// With the lineage, the start cannot pass to a log that replaces this one.
+	// Store the lineage too. It identifies this log, so that the start is not applied to a log that replaces it.
 	if err := p.Journal.Commit(ctx, append([]journal.Change{metastore.SetNumber(key, before)}, p.bounds.Checkpoint.UnsavedLineage()...)); err != nil {
 		return err
 	}

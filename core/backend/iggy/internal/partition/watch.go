@@ -23,14 +23,14 @@ func (l *Logs) Watch(ids []backend.Partition) (<-chan struct{}, func()) {
 	watched := make([]*Partition, 0, len(ids))
 	for _, id := range ids {
 		p, err := l.Get(ctx, id)
-		if errors.Is(err, backend.ErrNotLeader) { // since the caller's read
+		if errors.Is(err, backend.ErrNotLeader) { // the partition has moved since the caller read it
 			w.Wake()
 		}
 		if err != nil {
 			continue
 		}
 		p.bounds.Watchers.Add(w)
-		if p.CheckServed() != nil { // since the lookup
+		if p.CheckServed() != nil { // the partition has stopped since Get, and may have woken its watchers already
 			w.Wake()
 		}
 		p.stats.Follow()
