@@ -17,11 +17,8 @@ import (
 //
 //	"KGB", the version (1 byte), the kind ('P' or 'T'), a body, a CRC-32C (4 bytes)
 //
-// The CRC covers the base's name, the message's position (8 bytes) and the payload before it. So no
-// message passes for one of another base, although Iggy reuses the IDs of topics.
-//
-// The body of a page is record batches without a producer, each after its append time (8 bytes). That
-// of the trailer is JSON. Integers are big-endian, and times are in ms since the epoch.
+// The CRC covers the base's name, the message's position (8 bytes) and the payload up to the CRC. Iggy reuses the IDs
+// of topics, so a message of another base could turn up here. With the name in the CRC, it is recognized.
 const (
 	magic       = "KGB"
 	version     = 1
@@ -43,25 +40,26 @@ type Entry struct {
 	Appended int64
 }
 
-// page describes the batches of one message.
+// page is the trailer's index entry for one page.
 type page struct {
-	// They have the offsets from First up to, but excluding, Next.
+	// The page's batches have the offsets from First up to, but excluding, Next.
 	First int64 `json:"first"`
 	Next  int64 `json:"next"`
-	// MaxTime and Appended are the largest of them.
+	// MaxTime is the largest timestamp of those batches, and Appended their latest append time.
 	MaxTime  int64 `json:"max_time"`
 	Appended int64 `json:"appended"`
 	Bytes    int64 `json:"bytes"`
 }
 
-// trailer completes a base. It has all that the journal stores of it.
+// trailer is the last message of a complete base. It repeats all that the journal stores about the base, so that the
+// base can be used even if the journal has lost its commit.
 type trailer struct {
 	Base      rewrite.Base `json:"base"`
 	Pages     []page       `json:"pages"`
 	Producers []producer   `json:"producers"`
 }
 
-// producer has the last batches that a producer has stored below the cut.
+// producer is the stored state of an idempotent producer: its last batches below the cut.
 type producer struct {
 	ID    int64  `json:"id"`
 	Epoch int16  `json:"epoch"`
@@ -105,14 +103,14 @@ func checksum(name rewrite.Name, position int, content []byte) uint32 {
 	return crc32.Update(crc32.Checksum(place, castagnoli), castagnoli, content)
 }
 
-// seal returns the payload of a message.
+// seal returns the payload for the message at a position of a base: the body, with the header and the CRC added.
 func seal(name rewrite.Name, position int, kind byte, body []byte) []byte {
 	payload := append(make([]byte, 0, headSize+len(body)+crc32.Size), magic...)
 	payload = append(append(payload, version, kind), body...)
 	return binary.BigEndian.AppendUint32(payload, checksum(name, position, payload))
 }
 
-// unseal reverses seal.
+// unseal checks a payload that seal has made, and returns its kind and body.
 func unseal(name rewrite.Name, position int, payload []byte) (kind byte, body []byte, err error) {
 	end := len(payload) - crc32.Size
 	if end < headSize || string(payload[:len(magic)]) != magic {

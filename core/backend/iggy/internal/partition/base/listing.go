@@ -13,10 +13,11 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/rewrite"
 )
 
-// Listing is the last list of a topic's bases. Its partitions share it, because Iggy lists those of all at once.
-// It follows this gateway's own changes, so one request serves a whole round of rewrites.
+// Listing caches the names of a topic's bases. Iggy lists the bases of all partitions with one request, so the
+// partitions share a Listing. The bases that this gateway creates or deletes are added or removed, so one request
+// serves a whole round of rewrites.
 type Listing struct {
-	// private is true once the stream of bases is known to be encrypted, or not to need that.
+	// private is true once the stream of bases is known to be encrypted, or the topic's own stream is known not to be.
 	private atomic.Bool
 
 	busy   part.Mutex // held during a request; it guards the rest
@@ -25,10 +26,10 @@ type Listing struct {
 	names  map[int32][]rewrite.Name // by partition
 }
 
-// NewListing returns one that has no list yet.
+// NewListing returns an empty Listing, which the first ListAfter fills.
 func NewListing() *Listing { return &Listing{busy: part.NewMutex(), names: map[int32][]rewrite.Name{}} }
 
-// note records that a base may exist, or does not.
+// note adds a base that may now exist to the list, or removes one that does not.
 func (l *Listing) note(ctx context.Context, name rewrite.Name, exists bool) {
 	_ = l.busy.Lock(context.WithoutCancel(ctx)) // cannot fail
 	defer l.busy.Unlock()
@@ -56,7 +57,8 @@ func (s *Store) checkEncryption(ctx context.Context, stream string) error {
 	return err
 }
 
-// ListAfter returns the bases that Iggy has, the latest generation first. Any request that has begun after a time will do.
+// ListAfter returns the partition's bases in Iggy, the latest generation first. It uses the cached list if the request
+// for that began after the time after.
 func (s *Store) ListAfter(ctx context.Context, after time.Time) ([]rewrite.Name, error) {
 	at, err := s.topic(rewrite.Name{})
 	if err != nil {

@@ -1,7 +1,11 @@
-// Package base writes and reads the bases of a partition: the copies of its compacted records that
-// package rewrite describes. encoding.go has their bytes.
+// Package base writes and reads the bases of a partition. A base is a separate Iggy topic, into which a rewrite has
+// copied the records that compaction keeps below an offset, the cut (see package rewrite).
 //
-// Unlike a log, a base has no gaps that a reader may pass. Whatever is missing from it is an error.
+// Each message of a base is a page, which holds several batches. The last message is the trailer, which describes the
+// base and lists its pages (encoding.go). A base without a trailer is incomplete. [Writer] writes a base, [View] reads
+// one, and [Store] finds and deletes them.
+//
+// Unlike a log, a base has no gaps that a reader may pass. Anything that is missing from it is an error.
 package base
 
 import (
@@ -26,9 +30,9 @@ import (
 )
 
 var (
-	// ErrUnusable means that a base is missing, or that its trailer is.
+	// ErrUnusable means that a base is missing, or that its trailer is missing or cannot be read.
 	ErrUnusable = fmt.Errorf("%w: the compacted records cannot be read", backend.ErrStorage)
-	// ErrIncomplete is the ErrUnusable of a base whose copy has not ended.
+	// ErrIncomplete is the ErrUnusable of a base that has no trailer, because its copy has not been finished.
 	ErrIncomplete = fmt.Errorf("%w, because their copy is incomplete", ErrUnusable)
 )
 
@@ -36,20 +40,20 @@ var (
 type Store struct {
 	Partition *part.Identity
 	Server    driver.Driver
-	// Barrier is nil unless polls can be stale.
+	// Barrier makes a node that lags catch up. It is nil for a server whose polls cannot be stale.
 	Barrier driver.Barrier
 	Listing *Listing
 	Memory  format.FilterMemory
 
-	opened atomic.Pointer[opened] // the last one that a view was asked of
+	opened atomic.Pointer[opened] // the base of the latest View, or nil
 }
 
-// opened is a complete base.
+// opened is a complete base whose trailer has been read.
 type opened struct {
 	*trailer
 	store *Store
 	at    driver.Topic
-	// damaged is the last page that could not be read, until it has been.
+	// damaged is the last page that could not be read. It is cleared when a read of that page succeeds.
 	damaged atomic.Pointer[page]
 }
 
@@ -62,7 +66,8 @@ func (s *Store) topic(name rewrite.Name) (driver.Topic, error) {
 	return driver.Topic{Stream: t.BaseStream(), Name: name.String()}, nil
 }
 
-// NewName returns the name for a base that follows another. It uses a list that is no older than a time.
+// NewName returns the name for a new base. Its generation is above that of after, and above those of all the
+// partition's bases in Iggy. For those, any list will do that was requested after the time listed.
 func (s *Store) NewName(ctx context.Context, after rewrite.Name, cut int64, listed time.Time) (rewrite.Name, error) {
 	names, err := s.ListAfter(ctx, listed)
 	if len(names) > 0 && names[0].Generation > after.Generation {
@@ -71,7 +76,8 @@ func (s *Store) NewName(ctx context.Context, after rewrite.Name, cut int64, list
 	return rewrite.Name{Partition: s.Partition.ID.Index, Generation: after.Generation + 1, Cut: cut, Nonce: rand.Uint64()}, err // #nosec G404 -- no secret
 }
 
-// Delete deletes a base, if it exists. It is listed until no file has its records, so that a later call can finish the job.
+// Delete deletes a base, if it exists. If the server can leave a deleted topic's files behind, Delete erases the
+// records first. Until that has succeeded, the base stays listed, so that a later call can finish the job.
 func (s *Store) Delete(ctx context.Context, name rewrite.Name) error {
 	at, err := s.topic(name)
 	if eraser := s.Server.Capabilities().Eraser; err == nil && eraser != nil {
@@ -87,7 +93,7 @@ func (s *Store) Delete(ctx context.Context, name rewrite.Name) error {
 	return nil
 }
 
-// Describe reads from Iggy what a base says about itself.
+// Describe reads the trailer of a base from Iggy, and returns the description in it.
 func (s *Store) Describe(ctx context.Context, name rewrite.Name) (rewrite.Base, error) {
 	o, err := s.open(ctx, name)
 	if err != nil {
@@ -96,13 +102,13 @@ func (s *Store) Describe(ctx context.Context, name rewrite.Name) (rewrite.Base, 
 	return o.Base, nil
 }
 
-// IsOpen reports whether View needs no request for a base.
+// IsOpen reports whether the trailer of a base is in memory, so that View needs no request.
 func (s *Store) IsOpen(name rewrite.Name) bool {
 	o := s.opened.Load()
 	return o != nil && o.Base.Name == name
 }
 
-// View returns the base of a compaction state, which must have one.
+// View returns a reader for the base of a compaction state, which must have a base.
 func (s *Store) View(ctx context.Context, state *cleaner.State) (_ *View, err error) {
 	o := s.opened.Load()
 	if name := state.Base().Name; o == nil || o.Base.Name != name {
@@ -135,6 +141,7 @@ func (s *Store) open(ctx context.Context, name rewrite.Name) (*opened, error) {
 	return nil, fmt.Errorf("topic %s in stream %s: %w", at.Name, at.Stream, err)
 }
 
+// lastTrailer decodes the response to a poll for the last message of a base, which has to be the trailer.
 func lastTrailer(name rewrite.Name, messages []message.Message) (*trailer, error) {
 	if len(messages) == 0 {
 		return nil, ErrIncomplete
@@ -150,7 +157,7 @@ func lastTrailer(name rewrite.Name, messages []message.Message) (*trailer, error
 	}
 }
 
-// poll reads messages of a base. If fresh is true, the response is not stale.
+// poll reads messages of a base. If fresh is true, it first makes sure that the node does not lag.
 func (s *Store) poll(ctx context.Context, at driver.Topic, from iggcon.PollingStrategy, count int, fresh bool) (polled driver.Polled, err error) {
 	backend.Waiting(ctx)
 	if fresh && s.Barrier != nil {
@@ -161,7 +168,7 @@ func (s *Store) poll(ctx context.Context, at driver.Topic, from iggcon.PollingSt
 	}
 	switch {
 	case driver.IsMissing(err), part.GoneError(err) != nil:
-		s.opened.Store(nil) // so the partition's next request finds out
+		s.opened.Store(nil) // so that the partition's next request examines the missing base
 		return polled, fmt.Errorf("%w, because Iggy does not have them", ErrUnusable)
 	case stored.Failed(err):
 		return polled, err
@@ -169,7 +176,8 @@ func (s *Store) poll(ctx context.Context, at driver.Topic, from iggcon.PollingSt
 	return polled, rejected(at, err)
 }
 
-// rejected translates an error of the server, which must not pass for one about the Kafka topic.
+// rejected turns an error response about a base into backend.ErrStorage. The original is not wrapped, because callers
+// would take an error such as "topic not found" to be about the Kafka topic.
 func rejected(at driver.Topic, err error) error {
 	if driver.Code(err) == 0 {
 		return err
@@ -177,12 +185,14 @@ func rejected(at driver.Topic, err error) error {
 	return fmt.Errorf("%w: Iggy rejects a request for the compacted records in stream %s: %v", backend.ErrStorage, at.Stream, err)
 }
 
-// readPages visits the entries of count pages from one on, until visit returns false.
+// readPages visits the entries of count pages from the index first on, until visit returns false. If a page cannot be
+// read, it is noted as damaged, and the error is a driver.ErrFailedRead.
 func (o *opened) readPages(ctx context.Context, first, count int, visit func(Entry) bool) (more bool, err error) {
 	var (
 		polled  driver.Polled
 		entries []Entry
 	)
+	// A node that lags may lack the pages, so a failed read is repeated once after a barrier.
 	for _, fresh := range []bool{false, true} {
 		polled, err = o.store.poll(ctx, o.at, iggcon.OffsetPollingStrategy(uint64(first)), count, fresh) // #nosec G115 -- an index
 		defer polled.Release()
@@ -205,7 +215,8 @@ func (o *opened) readPages(ctx context.Context, first, count int, visit func(Ent
 		o.damaged.Store(&o.Pages[first])
 		return false, driver.FailedRead(o.at, 0)
 	}
-	for i := range count { // the pages before the damaged one are served
+	// One of the pages is damaged. Read them one by one, so that those before it are still served.
+	for i := range count {
 		if more, err = o.readPages(ctx, first+i, 1, visit); !more {
 			break
 		}

@@ -19,7 +19,8 @@ import (
 // maxReadBytes limits how much one Read polls in search of records that are not hidden.
 const maxReadBytes = 8 << 20
 
-// View is a base as one compaction state shows it.
+// View reads a base as one compaction state shows it. A base never changes, but later compaction passes hide more of
+// its records, and a truncation can lower its cut.
 type View struct {
 	*opened
 	state *cleaner.State
@@ -31,9 +32,9 @@ func (v *View) pageAt(offset int64) int {
 	return sort.Search(len(v.Pages), func(i int) bool { return v.Pages[i].Next > offset })
 }
 
-// stored visits the batches that have offsets between two, with their hidden records, until visit
-// returns false. It leaves out pages that are hidden entirely, and those that wanted rejects, unless
-// it is nil. An entry is valid during the call.
+// stored visits the batches that have offsets from from up to until, as they are stored, until visit returns false. So
+// they include hidden records. It does not poll the pages that are hidden entirely, nor those for which wanted returns
+// false. wanted may be nil. An entry is valid only during its visit.
 func (v *View) stored(ctx context.Context, from, until int64, wanted func(page) bool, visit func(Entry) bool) error {
 	until = min(until, v.cut)
 	inRange := func(i int) bool { return from < until && i < len(v.Pages) && v.Pages[i].First < until }
@@ -56,8 +57,8 @@ func (v *View) stored(ctx context.Context, from, until int64, wanted func(page) 
 	return nil
 }
 
-// visible is stored, but the batches have only the records that consumers get. With exact, that is
-// also true of the records before from.
+// visible is like stored, but removes the hidden records from the batches. If exact is true, it also removes the
+// records before from. Otherwise the first batch may begin earlier, as in any Fetch.
 func (v *View) visible(ctx context.Context, from, until int64, exact bool, visit func(Entry) bool) error {
 	var failure error
 	filter := format.Filter{Memory: v.store.Memory, State: v.state, Until: v.cut}
@@ -80,7 +81,9 @@ func (v *View) Each(ctx context.Context, from int64, visit func(Entry) bool) err
 	return v.visible(ctx, from, v.cut, true, visit)
 }
 
-// Read is that of backend.Logs, but adds no batch for a gap. It has covered the offsets before next.
+// Read is like backend.Logs.Read, but adds no placeholder for a gap. next is the offset at which the caller continues.
+// Pages may be hidden in part, so Read polls more of them until the response is over half full, or it has polled
+// maxReadBytes.
 func (v *View) Read(ctx context.Context, req backend.Read) (out []byte, next int64, err error) {
 	out, next = req.Buf[:0], req.Offset
 	for polled, full := int64(0), false; next < v.cut && len(out) <= max(req.MaxBytes, 0)/2 && polled < maxReadBytes; {
@@ -105,8 +108,9 @@ func (v *View) Read(ctx context.Context, req backend.Read) (out []byte, next int
 	return out, next, err
 }
 
-// times visits the offsets and timestamps of the records that consumers get between two offsets, until visit returns
-// false. It may leave out those below least. Unlike visible, it builds no batch, and so needs only a decoder.
+// times visits the offsets and timestamps of the visible records in the batches between two offsets, until visit
+// returns false. It may leave out timestamps below least. Unlike visible, it builds no batch, and so needs memory only
+// for a decoder.
 func (v *View) times(ctx context.Context, memory timesearch.Partition, from, until, least int64, visit func(backend.Found) bool) error {
 	var failure error
 	more := true
@@ -141,8 +145,8 @@ func (v *View) FindTime(ctx context.Context, memory timesearch.Partition, from, 
 	return found, ok, err
 }
 
-// FindMaxTime returns the first record with the largest timestamp from an offset on. later is that of
-// the offsets after the cut, and has a negative offset if there is none.
+// FindMaxTime returns the first record with the largest timestamp from offset from on, in the base and the log
+// together. later is the result for the log, and has a negative offset if the log has no record.
 func (v *View) FindMaxTime(ctx context.Context, memory timesearch.Partition, from int64, later backend.Found) (backend.Found, error) {
 	best := later
 	for _, p := range slices.Backward(v.Pages[v.pageAt(from):]) { // the last page usually rules out the others
@@ -162,8 +166,8 @@ func (v *View) FindMaxTime(ctx context.Context, memory timesearch.Partition, fro
 	return best, nil
 }
 
-// AppendedSince returns the first batch from an offset on that was appended at a time or later. The
-// offset is the cut if there is none.
+// AppendedSince returns the offset and append time of the first batch from offset from on that was appended at ms or
+// later. If there is none, the offset is the cut.
 func (v *View) AppendedSince(ctx context.Context, from, ms int64) (offset, appended int64, err error) {
 	offset = v.cut
 	err = v.stored(ctx, from, v.cut, func(p page) bool { return p.Appended >= ms }, func(e Entry) bool {
@@ -177,7 +181,7 @@ func (v *View) AppendedSince(ctx context.Context, from, ms int64) (offset, appen
 
 var errStopped = errors.New("the visitor has stopped")
 
-// Scan is that of cleaner.Log, but may leave out hidden records. more is false if visit has returned false.
+// Scan is like cleaner.Log.Scan, but may leave out hidden records. more is false if visit has returned false.
 func (v *View) Scan(ctx context.Context, from, to int64, visit func(cleaner.Record) bool) (more bool, err error) {
 	var failure error
 	err = v.stored(ctx, from, to, nil, func(e Entry) bool {

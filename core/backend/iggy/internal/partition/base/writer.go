@@ -19,11 +19,12 @@ import (
 	"github.com/iggykafka/gateway/core/backend/producerstate"
 )
 
-// durability is that of every base, whatever iggy.durability says.
+// durability applies to every base, whatever iggy.durability says, because the original records are deleted
+// afterwards.
 const durability = driver.DurabilitySynced
 
 const (
-	// pageBytes is the size of a page, unless it has one larger batch. A fetch polls whole pages.
+	// pageBytes limits the size of a page, unless the page is a single larger batch. A fetch polls whole pages.
 	pageBytes = 128 << 10
 	// requestBytes is about the size of a send, and of a poll that is not for a fetch.
 	requestBytes = 1 << 20
@@ -36,28 +37,31 @@ const (
 	usualSegments, maxSegments       = 4, 16
 )
 
-// ErrOutgrown means that a base is far larger than its estimate. It has to be begun again with [Large].
+// ErrOutgrown means that a base has become far larger than its estimate, from which its segment size was chosen. The
+// copy has to begin again with the estimate [Large].
 var ErrOutgrown = errors.New("the base would have too many segments")
 
 // Large is an estimate that no base outgrows.
 const Large = usualSegments * maxSegmentBytes
 
-// Writer writes a new base. After an error it must not be used, because a send is never repeated.
+// Writer writes a new base. It never repeats a send, whose outcome may be unknown, so it must not be used after an
+// error.
 type Writer struct {
 	store    *Store
 	at       driver.Topic
 	throttle *compaction.Throttle
 	space    diskguard.SpaceMeter
-	segment  int64 // its size in bytes
+	segment  int64 // the segment size in bytes
 	trailer  trailer
 
-	body        []byte // of the last page, until that is full
+	body        []byte // the body of the page that is being filled
 	unsent      []message.Message
 	unsentBytes int64
-	sealed      int // messages so far
+	sealed      int // the number of messages so far, which is the position of the next
 }
 
-// Create begins a base of about so many bytes. The writer counts its Bytes and Records.
+// Create creates the topic for the base b, whose size will be about estimate bytes. The Writer fills in b.Bytes and
+// b.Records.
 func (s *Store) Create(ctx context.Context, b rewrite.Base, estimate int64, throttle *compaction.Throttle) (*Writer, error) {
 	at, err := s.topic(b.Name)
 	if err == nil {
@@ -72,7 +76,7 @@ func (s *Store) Create(ctx context.Context, b rewrite.Base, estimate int64, thro
 	return &Writer{store: s, at: at, throttle: throttle, space: diskguard.SpaceMeter{Server: s.Server}, segment: segment, trailer: trailer{Base: b}}, rejected(at, err)
 }
 
-// Add appends a batch, and clears its producer in place. Offsets must ascend.
+// Add appends a batch. It clears the batch's producer fields in the caller's bytes. Offsets must ascend.
 func (w *Writer) Add(ctx context.Context, e Entry) error {
 	t := &w.trailer
 	if len(w.body)+len(e.Bytes) > pageBytes {
@@ -94,6 +98,7 @@ func (w *Writer) Add(ctx context.Context, e Entry) error {
 	return w.send(ctx)
 }
 
+// endPage queues the page that is being filled, if it has any batch.
 func (w *Writer) endPage() {
 	if len(w.body) > 0 {
 		w.queue(kindPage, w.body)
@@ -101,12 +106,14 @@ func (w *Writer) endPage() {
 	}
 }
 
+// queue adds a message to the next send.
 func (w *Writer) queue(kind byte, body []byte) {
 	m := message.Message{Payload: seal(w.trailer.Base.Name, w.sealed, kind, body)}
 	m.Header.Id, m.Header.PayloadLength = message.RandomID(), uint32(len(m.Payload)) // #nosec G115 -- about the size of a batch
 	w.unsent, w.unsentBytes, w.sealed = append(w.unsent, m), w.unsentBytes+int64(len(m.Payload)), w.sealed+1
 }
 
+// send sends the queued messages, unless the base has outgrown its segment size or the disk is too full.
 func (w *Writer) send(ctx context.Context) error {
 	if len(w.unsent) == 0 {
 		return nil
@@ -125,7 +132,8 @@ func (w *Writer) send(ctx context.Context) error {
 	return w.throttle.Spend(ctx, spent)
 }
 
-// Finish reads the pages back, and only then adds the trailer. So every base that has one is whole.
+// Finish sends the last pages, reads all pages back, and only then adds the trailer. So a base that has a trailer is
+// known to have been complete.
 func (w *Writer) Finish(ctx context.Context, producers []*producerstate.Producer) (rewrite.Base, error) {
 	w.endPage()
 	if err := w.send(ctx); err != nil {
@@ -145,7 +153,7 @@ func (w *Writer) Finish(ctx context.Context, producers []*producerstate.Producer
 	return w.store.Describe(ctx, w.trailer.Base.Name)
 }
 
-// verify checks that Iggy has synced the pages, and returns all their records.
+// verify checks that Iggy syncs the base's topic, and that it returns every record intact.
 func (w *Writer) verify(ctx context.Context) error {
 	details, err := w.store.Server.Topic(ctx, w.at)
 	if err != nil {
@@ -175,8 +183,8 @@ func (w *Writer) verify(ctx context.Context) error {
 	return throttled
 }
 
-// Salvage copies the intact pages of a base whose trailer cannot be read into a new one. That has no
-// producers. It returns ErrUnusable if the base is missing.
+// Salvage copies the intact pages of a base whose trailer cannot be read into a new base. The state of producers was
+// in the trailer, so the new base has none. The error is ErrUnusable if the damaged base is missing altogether.
 func (s *Store) Salvage(ctx context.Context, damaged rewrite.Base) (rewrite.Base, error) {
 	at, err := s.topic(damaged.Name)
 	if err != nil {

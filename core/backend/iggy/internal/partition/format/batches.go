@@ -23,25 +23,26 @@ const maxFetchMessages = 10_000
 
 // Batches is the Format that stores each batch as one message, as its producer compressed it.
 //
-// Here the gateway assigns offsets, although Iggy cannot reject a writer whose knowledge of the log
-// is out of date. So each message names the position at which its writer expects it, and
+// In this format the gateway assigns the offsets. That is a risk, because Iggy cannot reject a writer whose knowledge
+// of the log is out of date, and which would assign the same offsets again. So each message names the position at
+// which its writer expects it, and
 //
-//	a message counts only if it lies at that position, and no fence voids it.
+//	a message "counts" only if it lies at that position, and no fence hides it.
 //
-// Every append is therefore conditional. A writer that knows all messages before a position also
-// knows the offset there, and only one message can get that position. The batches that count thus
-// have ascending offsets. If another message takes the position, the whole send is displaced. Its
-// writer reads what came first, and plans again.
+// Readers skip all other messages, which makes every append conditional. A writer that knows all messages before a
+// position also knows the offset there, and only one message can get that position. So the batches that count have
+// ascending offsets. If another message takes the position first, the whole send is "displaced". Its writer then reads
+// what came first, and plans the send again.
 //
-// The position alone would not suffice. A send that the gateway has given up can arrive late, and
-// still find its position free. It then lies behind a fence, as in the record format.
+// The position alone would not suffice. A send that the gateway has given up can arrive late, and still find its
+// position free. It then lies after a fence, which hides it, as in the record format.
 //
-// Readers, searches and recovery share that rule, so they agree on what counts without any stored
-// index. seek.go has the searches.
+// Readers, searches and recovery all apply this rule, so they agree on what counts without a stored index. seek.go has
+// the searches for offsets and timestamps.
 type Batches struct {
 	Deps
 	marks marks
-	// recent is nil if nothing has been written or read.
+	// recent is the basis of OffsetSize. It is nil until a batch has been written or read.
 	recent atomic.Pointer[volume]
 
 	refreshing refresher
@@ -58,7 +59,8 @@ func (f *Batches) Encode(_ context.Context, b record.Batch, _ message.Limits) (*
 func (f *Batches) Place(run *driver.Run, header *record.Batch, at message.Mark) (*driver.Run, message.Mark) {
 	messages := run.Messages()
 	if _, _, placed := message.UnwrapBatch(&messages[0]); placed {
-		// With another id, an earlier copy is never mistaken for this one.
+		// This batch has been placed before, and may be in the log. A new ID keeps that copy from being taken for this
+		// one.
 		defer run.Release()
 		messages[0].Header.Id = message.RandomID()
 		run = driver.Encode(f.Layout, messages)
@@ -73,7 +75,7 @@ func (*Batches) IsBatchFormat() bool { return true }
 func (f *Batches) Appended(truncations int, first, next message.Mark, bytes int64) {
 	f.Bounds.ObserveTail(truncations, next, 0)
 	f.marks.addWritten(truncations, first)
-	if next.Offset > first.Offset { // otherwise it is filler
+	if next.Offset > first.Offset { // otherwise it is filler, which has no offsets
 		f.sample(bytes, next.Offset-first.Offset)
 	}
 }
@@ -87,7 +89,7 @@ func (*Batches) Offsets(m *message.Message) (first, next int64, ok bool) {
 
 func (*Batches) Producer(m *message.Message) (_ record.Batch, hasFirst, ok bool) {
 	b, _, ok := message.CountedBatch(m)
-	b.Bytes = nil // the caller would keep the whole response in memory
+	b.Bytes = nil // so that the caller does not keep the whole response in memory
 	return b, true, ok && b.ProducerID >= 0 && !b.Control()
 }
 
@@ -163,10 +165,12 @@ func (f *Batches) OffsetSize() float64 {
 	return f.Sizes.Mean()
 }
 
-// volume is the sums of recent batches. One marker hardly changes their ratio.
+// volume holds decaying sums of the bytes and the offsets of recent batches. Unlike a mean of each batch's ratio, the
+// ratio of these sums is hardly changed by one small batch, such as a marker.
 type volume struct{ bytes, offsets float64 }
 
-// sample adds batches to OffsetSize. A gap counts for no more offsets than it has bytes.
+// sample adds batches to the estimate of OffsetSize. A batch that covers a wide gap counts for no more offsets than it
+// has bytes, so that the estimate stays at least 1.
 func (f *Batches) sample(bytes, offsets int64) {
 	const kept = 0.75 // of the earlier sums
 	v := volume{float64(bytes), float64(min(offsets, bytes))}
@@ -184,27 +188,29 @@ func (f *Batches) Located(offset int64) bool {
 }
 
 func (f *Batches) Fetch(ctx context.Context, at, until int64, count int) (driver.Polled, int64, error) {
-	// The caller may have derived the count from a much smaller size, such as that of a marker.
+	// The caller may have derived count from a much smaller size, such as that of a marker, so limit the bytes.
 	bytes := min(float64(count)*f.OffsetSize(), bounds.SafePollBytes)
 	response, next, err := f.fetch(ctx, at, until, bytes)
 	if !errors.Is(err, backend.ErrOffsetOutOfRange) {
 		return response, next, err
 	}
-	// Iggy has deleted the first position, but the batch may be at a later one.
+	// Iggy has deleted the position at which the fetch began, but the batch may be at a later one. Find the new start.
 	if err := f.Refresh(ctx); err != nil {
 		return driver.Polled{}, at, err
 	}
 	return f.fetch(ctx, at, until, bytes)
 }
 
-// fetch polls about that many bytes, from the batch that has an offset on.
+// fetch polls about that many bytes, beginning with the batch that includes offset at. It leaves out filler, and the
+// messages that do not count.
 func (f *Batches) fetch(ctx context.Context, at, until int64, bytes float64) (driver.Polled, int64, error) {
 	s := f.Bounds.Snapshot()
 	if at < s.Head.Offset {
 		return driver.Polled{}, at, part.OutOfRange(at, f.Bounds.VisibleAt(s))
 	}
 	from, next := f.marks.around(s, byOffset, at)
-	if next.Position != from.Position+1 { // otherwise a search could only poll the same message
+	// If only one message lies between the two known marks, it has the offset, and a search would only poll it twice.
+	if next.Position != from.Position+1 {
 		var err error
 		if from, err = f.Locate(ctx, at); err != nil {
 			return driver.Polled{}, at, err
@@ -226,20 +232,20 @@ func (f *Batches) fetch(ctx context.Context, at, until int64, bytes float64) (dr
 		}
 		response.Release()
 		from.Position = next
-		f.marks.addRead(s.TruncationCount, from) // so that no reader crosses these messages again
+		f.marks.addRead(s.TruncationCount, from) // so that later readers need not poll these messages again
 	}
 	return driver.Polled{}, limit.Offset, nil
 }
 
 // batchesFor returns how many batches to poll for a reader that has room for the given bytes.
 //
-// The reader cannot take a batch that fits only in part. While the cache has room, that batch is
-// polled all the same, which saves the next read a round trip. With many partitions the cache would
-// drop it before then, and every batch would be polled twice.
+// The reader cannot take a batch that fits only in part. While the cache has room, that batch is polled all the same,
+// which saves the next read a round trip. Without room, as with many partitions, the cache would drop the batch before
+// the next read, and every batch would be polled twice.
 func (f *Batches) batchesFor(bytes float64) int64 {
 	const (
 		tolerance = 0.125 // both sizes are estimates, so a batch that nearly fits counts
-		spare     = 8     // other partitions are polled at the same time
+		spare     = 8     // batches of room that are left for the partitions that are polled at the same time
 	)
 	mean := f.Sizes.Mean()
 	if float64(f.AheadRoom()) >= bytes+spare*mean {
@@ -248,8 +254,9 @@ func (f *Batches) batchesFor(bytes float64) int64 {
 	return int64(bytes/mean + tolerance)
 }
 
-// keepBefore drops the batches from an offset on, and notes where the next reader will continue:
-// after the others, or before the last of them if that does not fit.
+// keepBefore drops the batches that begin at or after until, and returns the offset after the rest. It remembers the
+// two marks at which the next read is likely to begin: after the last batch, and before it, in case it does not fit
+// the response.
 func (f *Batches) keepBefore(truncations int, response driver.Polled, until int64) (_ driver.Polled, next int64, _ error) {
 	var first, last, end message.Mark
 	var bytes int64

@@ -15,8 +15,9 @@ import (
 const (
 	// maxFilterBytes bounds the memory of the compressed batches that are being rebuilt. One batch may exceed it.
 	maxFilterBytes = 128 << 20
-	// The size of a batch's records is unknown in advance. The first attempt allows for usualFilteredBytes, which
-	// clients do not exceed by default, and each further one for filterGrowth times as much.
+	// The size of a batch's decompressed records is not known in advance. The first attempt reserves memory for
+	// usualFilteredBytes, which clients do not exceed by default. Each further attempt allows filterGrowth times as
+	// much.
 	usualFilteredBytes = 1 << 20
 	filterGrowth       = 8
 )
@@ -27,7 +28,8 @@ type FilterMemory struct {
 	id   backend.Partition
 }
 
-// Filter removes records from batches: those that compaction hides, and those outside a range.
+// Filter removes records from batches: those that compaction hides, and those outside a range of offsets. A batch in
+// Iggy cannot be changed, so that happens whenever it is read. A Filter is not safe for concurrent use.
 type Filter struct {
 	Memory FilterMemory
 	State  *cleaner.State
@@ -38,8 +40,8 @@ type Filter struct {
 	rebuilt  []byte
 }
 
-// Apply returns the batch itself if it loses no record, and one without Bytes if it loses all. A
-// rebuilt batch is valid until the next call.
+// Apply returns b without the removed records. If none is removed, that is b itself, and if all are, it is a batch
+// whose Bytes are nil. Any other result is valid only until the next call.
 func (f *Filter) Apply(ctx context.Context, b record.Batch) (record.Batch, error) {
 	if f.State.NextVisible(max(b.BaseOffset, f.From)) > min(b.LastOffset(), f.Until-1) {
 		return record.Batch{}, nil
@@ -53,7 +55,7 @@ func (f *Filter) Apply(ctx context.Context, b record.Batch) (record.Batch, error
 	return f.rebuildCompressed(ctx, b)
 }
 
-// rebuildCompressed is rebuild within reserved memory.
+// rebuildCompressed is like rebuild, but first reserves the memory for decompressing and compressing the batch.
 func (f *Filter) rebuildCompressed(ctx context.Context, b record.Batch) (record.Batch, error) {
 	attempts := workmem.Attempts{
 		First: usualFilteredBytes, Last: math.MaxInt32, Factor: filterGrowth,
@@ -64,7 +66,7 @@ func (f *Filter) rebuildCompressed(ctx context.Context, b record.Batch) (record.
 	var rebuilt record.Batch
 	claim, err := f.Memory.pool.Attempt(ctx, f.Memory.id, attempts, func(size int64) (err error) {
 		rebuilt, err = f.rebuild(ctx, b, int(size))
-		if size > usualFilteredBytes { // large buffers must not outlive the claim
+		if size > usualFilteredBytes { // the reservation ends, so large buffers must not be kept
 			f.retainer = record.Retainer{}
 		}
 		return err
@@ -83,8 +85,9 @@ func (f *Filter) rebuild(ctx context.Context, b record.Batch, limit int) (record
 	if err != nil || kept == 0 {
 		return record.Batch{}, undecodable(&b, err)
 	}
-	// librdkafka's position moves only to the offset after a record. If the batch ends there, the
-	// consumer asks for the hidden offsets that follow, and gets a gap marker.
+	// Let the batch end at its last kept record. librdkafka advances only to the offset after a record, and would
+	// fetch a longer batch again. As it is, the consumer next asks for the hidden offsets, and gets a placeholder for
+	// them.
 	f.retainer.Shorten = true
 	f.rebuilt, err = f.retainer.Append(ctx, f.rebuilt[:0], b, -1)
 	if err != nil {

@@ -1,10 +1,11 @@
-// Package format is how a partition's records lie in Iggy's messages. A [Format] is chosen once for
-// each partition, and the packages above this one do not know which it is.
+// Package format decides how a partition's Kafka records are stored in Iggy's messages. A [Format] is chosen once for
+// each partition, and most code in the packages above this one does not know which it is.
 //
 //	[Records]  one uncompressed message for each record, whose position is its offset
-//	[Batches]  one message for each batch, which holds its offsets
+//	[Batches]  one message for each batch, which itself says what offsets it has
 //
-// Package message has the bytes of both.
+// A position is Iggy's number for a message, and an offset is Kafka's number for a record. A mark (message.Mark) is a
+// place between two messages, with both numbers. Package message has the bytes of both formats.
 package format
 
 import (
@@ -30,7 +31,7 @@ import (
 // the largest message that Iggy stores. A compressed batch that expands beyond it is rejected.
 const MaxBatchBytes = 65 << 20
 
-// Format is that of one partition. It is safe for concurrent use.
+// Format converts between the records and the messages of one partition. It is safe for concurrent use.
 type Format interface {
 	Encoder
 	Locator
@@ -40,17 +41,18 @@ type Format interface {
 
 // Encoder turns batches into messages.
 type Encoder interface {
-	// Encode returns the messages of a batch, which do not alias it, and how many are envelopes.
-	// Its errors are those of message.FromBatch. The limits apply to the record format, which sets their WriterEpoch.
+	// Encode returns the messages for a batch, which do not alias it. envelopes is how many records had to be wrapped
+	// in an envelope (see package message). The errors are those of message.FromBatch. Only the record format applies
+	// limits, and it sets limits.WriterEpoch itself.
 	Encode(ctx context.Context, b record.Batch, limits message.Limits) (run *driver.Run, envelopes int, err error)
-	// Place prepares the messages of a batch for a send to the end of the log, at a mark. header is
-	// the batch's header as it is now. Place returns run or its replacement, and the mark after it.
+	// Place prepares the messages of a batch for a send to the end of the log, which is at the mark at. header is the
+	// batch's current header. Place returns run or a replacement for it, and the mark after the batch.
 	Place(run *driver.Run, header *record.Batch, at message.Mark) (*driver.Run, message.Mark)
-	// IsBatchFormat is true for the format whose messages count only where they were placed. The messages of
-	// a send that was displaced may be followed by any others, and the writer has to read them.
+	// IsBatchFormat is true for Batches, whose messages count only at the position for which they were placed. If
+	// another message displaces a send, the writer has to read the log before it can plan the next one.
 	IsBatchFormat() bool
-	// Appended notes a send of some bytes that is stored between two marks. It was planned after a
-	// number of truncations.
+	// Appended notes that a send of that many bytes is stored between the marks first and next. truncations is the
+	// log's TruncationCount when the send was planned.
 	Appended(truncations int, first, next message.Mark, bytes int64)
 }
 
@@ -58,8 +60,8 @@ type Encoder interface {
 type Locator interface {
 	// Refresh finds the offsets at the bounds that polls have shown.
 	Refresh(ctx context.Context) error
-	// Locate returns a mark from which a scan finds the records from an offset on. The mark's offset
-	// is lower only if its message holds earlier records too.
+	// Locate returns the mark from which a scan finds the records from offset on. If offset lies within a message,
+	// that is the mark before the message, and so has a lower offset.
 	Locate(ctx context.Context, offset int64) (message.Mark, error)
 	// OffsetAt returns the offset of the first record at or after a position.
 	OffsetAt(ctx context.Context, at message.Position) (int64, error)
@@ -68,19 +70,19 @@ type Locator interface {
 	SurvivingEnd(ctx context.Context, end message.Position) (message.Mark, error)
 	// TimeFloor returns a position before which all timestamps are below ms, or 0.
 	TimeFloor(ctx context.Context, ms int64) (message.Position, error)
-	// SkipHidden returns a position from at on, before which compaction hides everything. It does not poll.
+	// SkipHidden advances at past messages that compaction hides, as far as that is known without a poll.
 	SkipHidden(v batchcache.View, at message.Position) message.Position
 }
 
 // Decoder reads the messages that a stored.Scanner returns.
 type Decoder interface {
-	// Offsets returns those of a message, from first up to, but excluding, next. ok is false if the
-	// message does not count. The other methods find nothing in such a message.
+	// Offsets returns the offsets of a message, from first up to, but excluding, next. ok is false if the message does
+	// not count (see Batches). The other methods find nothing in such a message.
 	Offsets(m *message.Message) (first, next int64, ok bool)
-	// Producer returns the offsets and the producer's fields of all or part of an idempotent batch.
-	// hasFirst is true if that includes its first record.
+	// Producer returns the offsets and the producer's fields of a message from an idempotent producer. In the record
+	// format, the message is only a part of the producer's batch. hasFirst is true if it has the first record.
 	Producer(m *message.Message) (b record.Batch, hasFirst, ok bool)
-	// Transactional returns all or part of a transactional batch, or a marker.
+	// Transactional returns the header of a message that is a marker, or has records of a transaction.
 	Transactional(m *message.Message) (b record.Batch, ok bool)
 	// Keys visits records for compaction, until visit returns false. A key is valid during the call.
 	Keys(ctx context.Context, m *message.Message, visit func(Keyed) bool) (more bool, err error)
@@ -101,13 +103,14 @@ type Keyed struct {
 type Loader interface {
 	// OffsetSize returns the mean bytes that an offset takes in a poll's response. It is at least 1.
 	OffsetSize() float64
-	// SkipGaps returns the first offset from the given one that is not known to lack a message, and
-	// the next one that is (math.MaxInt64 if there is none).
+	// SkipGaps returns the first offset from the given one on that is not in a known gap, and the offset at which the
+	// next known gap begins (math.MaxInt64 if there is none).
 	SkipGaps(offset int64) (readable, until int64)
 	// Located reports whether Fetch needs no search for an offset.
 	Located(offset int64) bool
-	// Fetch is stored.Scanner.Fetch for about count offsets. The first message may begin before at,
-	// and the last may end after until. So may a gap, if the response has no message.
+	// Fetch is like stored.Scanner.Fetch, but works with offsets, of which it polls about count. The first message may
+	// begin before at, and the last may end after until. If the response has no message, the offsets before next are a
+	// gap, which may also end after until.
 	Fetch(ctx context.Context, at, until int64, count int) (response driver.Polled, next int64, err error)
 	// Build returns the batches of fetched messages, without the records that compaction hides. They
 	// do not alias the messages.
@@ -193,8 +196,8 @@ func Span(ctx context.Context, l Locator, first, next int64) (bounds.Extent, err
 	return bounds.Extent{Start: start.Position, End: end.Position}, err
 }
 
-// RoundUp raises the count of a poll by about a quarter, if that leaves nothing for another poll.
-// Counts come from mean sizes, which are seldom exact.
+// RoundUp returns available instead of count, if that is at most about a quarter more. Counts come from mean sizes,
+// which are seldom exact, and a small remainder would cost another poll.
 func RoundUp(count, available int64) int64 {
 	if available <= count+(count+2)/4 {
 		return available

@@ -8,24 +8,24 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/message"
 )
 
-// A partition remembers this many marks from reads and from writes. They are separate, so that a
-// busy writer does not displace the marks of slow readers.
+// A partition remembers up to this many marks from reads and from writes. The two lists are separate, so that a busy
+// writer does not push out the marks of slow readers.
 const (
 	maxReadMarks    = 128
 	maxWrittenMarks = 32
 )
 
-// key is a field of a mark that never decreases along a log.
+// key returns a field of a mark that never decreases along a log, and by which marks can therefore be searched.
 type key func(message.Mark) int64
 
 func byOffset(m message.Mark) int64 { return m.Offset }
 func byTime(m message.Mark) int64   { return m.MaxTime }
 
-// marks remembers where recent reads and writes were, which is where most reads begin. The zero
-// value is empty. It is safe for concurrent use.
+// marks remembers the positions and offsets of recent reads and writes in the batch format. Most reads begin at such a
+// place, and then need no search. The zero value is empty. It is safe for concurrent use.
 type marks struct {
 	mu            sync.Mutex
-	truncations   int            // that the marks have followed
+	truncations   int            // the log's TruncationCount when the marks were found
 	read, written []message.Mark // oldest first
 }
 
@@ -37,7 +37,8 @@ func (k *marks) addWritten(truncations int, m message.Mark) {
 	k.add(truncations, &k.written, maxWrittenMarks, m)
 }
 
-// add remembers a mark that was found after a number of truncations.
+// add appends m to list, and drops the oldest mark of a full list. truncations is the log's TruncationCount when m was
+// found. Marks from before the latest truncation are forgotten, because their offsets may belong to other records now.
 func (k *marks) add(truncations int, list *[]message.Mark, limit int, m message.Mark) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -53,8 +54,9 @@ func (k *marks) add(truncations int, list *[]message.Mark, limit int, m message.
 	*list = append(*list, m)
 }
 
-// around returns the last known mark whose key is at most target, and the first whose key is above.
-// Both are the head or the tail of the log if the target is beyond that.
+// around returns the two known marks that enclose target: the last whose key is at most target, and the first whose
+// key is above it. If target lies before the log, both are its head, and if it lies at or after the end, both are its
+// tail.
 func (k *marks) around(s bounds.Snapshot, keyOf key, target int64) (low, high message.Mark) {
 	switch low, high = s.Head, s.Tail; {
 	case target < keyOf(low):

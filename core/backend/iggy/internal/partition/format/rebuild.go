@@ -14,19 +14,23 @@ import (
 	"github.com/iggykafka/gateway/internal/storage"
 )
 
+// In the record format, Iggy stores single records, so the batches for consumers have to be rebuilt. This file cuts
+// the messages of a poll into pieces, and turns each piece into batches, with several goroutines if they are
+// compressed.
+
 const (
 	// A rebuilt batch has at most maxPieceBytes before compression, so that it suits other readers
 	// with smaller limits. Below minPieceBytes, compression suffers.
 	minPieceBytes = 16 << 10
 	maxPieceBytes = 128 << 10
-	// recordFrame is about what a record takes in a batch beside its fields.
+	// recordFrame is about what a record takes in a batch besides its key, value and headers.
 	recordFrame = 16
 )
 
 // PieceBytes returns the size of the batches for a reader that has room for the given bytes.
 func PieceBytes(room int) int { return min(room, max(room/4, minPieceBytes), maxPieceBytes) }
 
-// piece is consecutive messages of one leader epoch, which one goroutine turns into batches.
+// piece is a run of consecutive messages of one leader epoch, which one goroutine turns into batches.
 type piece struct {
 	from     int64 // its first batch covers any gap from this offset on
 	messages []message.Message
@@ -36,7 +40,7 @@ type piece struct {
 	done    message.Batched
 }
 
-// Build rebuilds batches from the records. The first covers any gap before it.
+// Build implements Loader. The first batch also covers any gap between want.From and its first record.
 func (f *Records) Build(ctx context.Context, messages []message.Message, want Want) (batches []batchcache.Batch, _ error) {
 	pieces := divide(messages, want)
 	storage.ReadEach(ctx, runtime.GOMAXPROCS(0), pieces, func(ctx context.Context, piece *piece) {
@@ -76,7 +80,7 @@ func divide(messages []message.Message, want Want) (pieces []piece) {
 	return pieces
 }
 
-// build sets the batches of a piece.
+// build turns the messages of a piece into batches, and stores those in the piece.
 func (f *Records) build(piece *piece, want Want) {
 	b, _ := f.batchers.Get().(*message.Batcher)
 	if b == nil {
@@ -93,7 +97,8 @@ func (f *Records) build(piece *piece, want Want) {
 		batch.SetLeaderEpoch(want.History.At(batch.LastOffset()))
 		built := batchcache.Batch{Batch: batch}
 		if n := len(batch.Bytes); n == len(out) && n > piece.size/4*3 && &out[0] == &memory[:1][0] {
-			built.Buffer, buffer = buffer, nil // it wastes little of the memory
+			// This one batch nearly fills the buffer, so it takes the buffer over instead of being copied.
+			built.Buffer, buffer = buffer, nil
 		} else {
 			built.Bytes, built.Buffer = f.buffers.Clone(batch.Bytes)
 		}
@@ -102,6 +107,7 @@ func (f *Records) build(piece *piece, want Want) {
 	buffer.Release()
 }
 
+// skip makes readers pass over a message that cannot be turned into a record.
 func (f *Records) skip(offset int64, cause error) {
 	f.Scanner.Damage.Skip(gaps.Range{First: message.Position(offset), Next: message.Position(offset + 1)}, cause)
 }

@@ -10,8 +10,8 @@ import (
 	"github.com/iggykafka/gateway/internal/storage/timesearch"
 )
 
-// Records is the Format that native clients share with Kafka clients. Every message is one record,
-// and Iggy assigns its offset.
+// Records is the Format that native clients share with Kafka clients. Every message is one record, and its position is
+// its offset. So Iggy assigns the offsets, and most methods of Locator have nothing to do.
 type Records struct{ Deps }
 
 func offsetOf(m *message.Message) int64 { return int64(message.PositionOf(m)) }

@@ -19,19 +19,16 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/message"
 )
 
-// The batch format has no index. Each message that counts shows the marks before and after it, so
-// a search narrows the range between two known marks with polls of one message.
-//
-// A search goes around holes (see bounds.Holes), and ends before the one that has its target. The
-// messages of a hole may be batches, so the log end offset is unknown while one follows the last
-// batch. If they are given up, or have expired, the log continues above any offset that they can
-// have held. That gap is the only kind that the batch format has.
+// This file finds the position of an offset or a timestamp in the batch format, which has no index. Each message that
+// counts (see Batches) carries the marks before and after it. So a search "probes" one message between two known
+// marks, and narrows the range to one side of it. The file also finds the offsets at the start and the end of the log
+// (Refresh).
 
 const (
-	// interpolationSlack is how many more probes than a bisection a search may take. Interpolation
-	// needs about three for steady traffic, but has no bound of its own.
+	// interpolationSlack is how many more probes than a bisection a search may take. Interpolation needs about three
+	// probes if traffic is steady, but can need any number otherwise; see seek.
 	interpolationSlack = 6
-	// maxProbeCount limits the polls that cross messages which do not count.
+	// maxProbeCount limits the messages of one poll, when a probe has to get past messages that do not count.
 	maxProbeCount = 256
 	// refreshTries limits how often Refresh starts over because the log has changed.
 	refreshTries = 3
@@ -41,23 +38,26 @@ const (
 
 var errUnsettled = fmt.Errorf("%w: the log end offset is not known yet", backend.ErrUnavailable)
 
-// search is one search for the first batch after which a key is above a target.
+// search is the state of one search. It looks for the first batch whose following mark has a key above target.
 type search struct {
 	*Batches
 	poll   stored.PollFunc
 	keyOf  key
 	target int64
-	// aim returns the next position to probe, from low up to, but excluding, high.
+	// aim chooses the next position to probe, from low up to, but excluding, high.
 	aim func(low, high message.Mark) message.Position
 
-	// native counts the messages of native clients from the result up to the upper limit, if no
-	// batch is among them. displaced is the earliest message there that a gateway has written.
+	// The remaining fields describe the messages that probes have crossed without finding a batch. After a search for
+	// the last batch, those are the messages that follow it.
+	//
+	// native counts the messages of native clients. displaced is the earliest message that a gateway has written for
+	// another position, with the mark at which the gateway expected it.
 	native    int64
 	displaced struct {
 		at       message.Position
 		expected message.Mark
 	}
-	// passed has the holes in that range, and probed those that the last probe has gone around.
+	// passed lists the holes among those messages. probed lists the holes that the last probe has gone around.
 	passed, probed []bounds.Hole
 }
 
@@ -69,8 +69,8 @@ func firstPending(holes []bounds.Hole) (bounds.Hole, bool) {
 	return bounds.Hole{}, false
 }
 
-// between returns the mark before that batch. If there is none, it returns the mark after the last
-// batch, or else low.
+// between searches from low up to high, and returns the mark before the wanted batch. If there is no such batch, it
+// returns the mark after the last batch in the range, or low if the range has none.
 func (s *search) between(ctx context.Context, low, high message.Mark) (message.Mark, error) {
 	for low.Position < high.Position {
 		at := s.aim(low, high)
@@ -91,7 +91,8 @@ func (s *search) between(ctx context.Context, low, high message.Mark) (message.M
 	return low, nil
 }
 
-// probe returns the marks around the first batch that counts between two positions.
+// probe returns the marks before and after the first batch that counts, from position from up to until. It polls one
+// message first, and more at a time while it finds only messages that do not count.
 func (s *search) probe(ctx context.Context, from, until message.Position) (before, after message.Mark, found bool, err error) {
 	var native int64
 	ctx, s.probed = driver.WithCause(ctx, driver.CauseSearch), nil
@@ -144,8 +145,9 @@ func (s *search) probe(ctx context.Context, from, until message.Position) (befor
 	return before, after, false, nil
 }
 
-// nextCount returns the count for the poll that follows some messages. It doubles, as far as the
-// response is safe if it has more such messages, or the batches that gateways have written.
+// nextCount returns the count for a probe's next poll, after the messages crossed did not count. The count doubles,
+// but the response has to stay within bounds.SafePollBytes. That is checked both for more messages like those, and for
+// the batches that the profile knows of.
 func (s *search) nextCount(from message.Position, crossed []message.Message) message.Position {
 	n := int64(len(crossed))
 	count := max(1, min(2*n, maxProbeCount, n*bounds.SafePollBytes/bounds.ResponseSize(crossed)))
@@ -153,8 +155,8 @@ func (s *search) nextCount(from message.Position, crossed []message.Message) mes
 	return message.Position(count)
 }
 
-// explainAbsence handles a poll before the end of the log that has returned no message. It returns
-// nil only if the log has none left.
+// explainAbsence handles a probe's poll that has returned no message, although it was before the end of the log. err
+// is the error of that poll. The result is nil only if the log has no messages left at all.
 func (s *search) explainAbsence(ctx context.Context, err error) error {
 	if err == nil {
 		var first driver.Polled
@@ -168,9 +170,11 @@ func (s *search) explainAbsence(ctx context.Context, err error) error {
 	return err
 }
 
-// seek finds the mark before the first batch after which a key is above a target.
+// seek finds the mark before the first batch whose following mark has a key above target, and remembers it.
 func (f *Batches) seek(ctx context.Context, state bounds.Snapshot, keyOf key, target int64, low, high message.Mark) (message.Mark, error) {
-	// Each probe has to leave at most width positions on either side, and that halves each time.
+	// A probe is aimed by interpolation: if target is a third of the way from low to high, so is the probe. But it
+	// must leave at most width positions on either side, and width halves with each probe. That bounds the number of
+	// probes.
 	width := message.Position(1) << min(bits.Len64(uint64(high.Position-low.Position))+interpolationSlack, 62) // #nosec G115 -- not negative
 	s := search{Batches: f, poll: f.IggyLog.Poll, keyOf: keyOf, target: target, aim: func(low, high message.Mark) message.Position {
 		width /= 2
@@ -211,8 +215,9 @@ func (f *Batches) OffsetAt(ctx context.Context, at message.Position) (int64, err
 	return found.Offset, err
 }
 
-// markAt returns the mark at a position, from the first batch between there and the tail. If a
-// pending hole comes first, it has to be from the last batch since an earlier mark.
+// markAt returns the mark at a position. It takes the offset from the first batch between there and tail. If a pending
+// hole comes before that batch, the hole may have offsets of its own. The offset is then taken from the last batch
+// between the mark earlier and the position.
 func (f *Batches) markAt(ctx context.Context, at message.Position, earlier, tail message.Mark) (message.Mark, error) {
 	if at == 0 {
 		return message.Mark{}, nil
@@ -228,8 +233,8 @@ func (f *Batches) markAt(ctx context.Context, at message.Position, earlier, tail
 	return mark, err
 }
 
-// searchBack returns a search for the last batch. That is usually the last message, so it moves
-// away from the upper limit in growing steps before it bisects.
+// searchBack returns a search for the last batch of a range. That is usually the last message, so the search moves
+// back from the upper limit in growing steps before it bisects.
 func (f *Batches) searchBack(poll stored.PollFunc) *search {
 	step := message.Position(1)
 	return &search{Batches: f, poll: poll, keyOf: byOffset, target: math.MaxInt64, aim: func(low, high message.Mark) message.Position {
@@ -240,10 +245,11 @@ func (f *Batches) searchBack(poll stored.PollFunc) *search {
 }
 
 func (f *Batches) SurvivingEnd(ctx context.Context, end message.Position) (message.Mark, error) {
-	// Not from the tail, because messages before it may have been replaced too.
+	// Search from the beginning, and not from the known tail, because messages before that may have been replaced too.
 	s := f.Bounds.Snapshot()
 	back := f.searchBack(f.IggyLog.Peek)
 	last, err := back.between(ctx, message.Mark{}, message.Mark{Position: end})
+	// If holes follow the last batch, continue above any offset that they can have held.
 	if len(back.passed) > 0 {
 		last.Offset = f.offsetAbove(last, end)
 		if s.Tail.Position >= end {
@@ -260,8 +266,9 @@ func (f *Batches) SurvivingEnd(ctx context.Context, end message.Position) (messa
 	return last, err
 }
 
-// offsetAbove returns an offset that no batch between a mark and a position can have had. A mirror
-// needs no gap, because it gives the same records the same offsets again.
+// offsetAbove returns an offset above all that batches between the mark last and the position end can have had. It
+// assumes the largest possible batch at each position. A mirror needs no such gap, because it gives the same records
+// the same offsets again.
 func (f *Batches) offsetAbove(last message.Mark, end message.Position) int64 {
 	if f.History.Importing() {
 		return last.Offset
@@ -272,11 +279,12 @@ func (f *Batches) offsetAbove(last message.Mark, end message.Position) int64 {
 // refresher is the state of Refresh.
 type refresher struct {
 	busy part.Mutex
-	// followed is true once the tail has been found. From then on, this gateway has written or read
-	// every batch that a client can have seen.
+	// followed is true once the tail has been found. From then on, this gateway has itself written or read every batch
+	// that a client can have seen.
 	followed atomic.Bool
 }
 
+// Refresh implements Locator. It finds the offset at the end of the log, and then the one at its start.
 func (f *Batches) Refresh(ctx context.Context) error {
 	if f.Bounds.Snapshot().OffsetsKnown() {
 		f.refreshing.followed.Store(true)
@@ -297,7 +305,7 @@ func (f *Batches) Refresh(ctx context.Context) error {
 			return cmp.Or(f.refreshHead(ctx), err)
 		}
 		if err == nil {
-			_, err = f.IggyLog.PollStartAndEnd(ctx) // it reports a loss
+			_, err = f.IggyLog.PollStartAndEnd(ctx) // if the log has lost records, this poll returns that error
 		}
 		if err != nil {
 			return err
@@ -306,8 +314,8 @@ func (f *Batches) Refresh(ctx context.Context) error {
 	return errUnsettled
 }
 
-// refreshTail finds the mark at the end of a snapshot. settled is false if the log has been truncated
-// since, or has had a higher offset.
+// refreshTail finds the mark at the end of the log in s, and reports it to the bounds. settled is false if the log has
+// been truncated since s was taken, or is known to have had a higher offset.
 func (f *Batches) refreshTail(ctx context.Context, s bounds.Snapshot) (settled bool, err error) {
 	end := s.Shown()
 	if s.Tail.Position >= end {
@@ -327,18 +335,20 @@ func (f *Batches) refreshTail(ctx context.Context, s bounds.Snapshot) (settled b
 		f.Bounds.ObserveReadable(s.TruncationCount, known)
 		return false, f.IggyLog.HoleError(hole)
 	}
+	// unseen is true if messages that cannot be read any more may have held offsets after the known mark.
 	unseen := len(back.passed) > 0
 	if tail == low && !f.refreshing.followed.Load() {
 		now, err := f.IggyLog.PollStartAndEnd(ctx)
 		if err != nil {
 			return false, err
 		}
-		// Batches after the checkpoint may have expired. A first message that was expected at the
-		// checkpoint shows that the server has only skipped positions, as it does at a restart.
+		// No batch follows the tail that was loaded from the journal, but later ones may have expired before this
+		// gateway could see them. That is ruled out if the log's first message was written for the place of that tail.
+		// The server has then only skipped positions, as it does at a restart.
 		if now.Start > known.Position && (back.displaced.at != now.Start || back.displaced.expected != known) {
 			unseen = true
 			f.Hidden.Holes.Put(bounds.Hole{First: known.Position, Next: now.Start, From: known.Offset, Accepted: true})
-			// Once a batch follows the gap, nothing else shows where it begins.
+			// Store the hole at once. When a batch follows the gap, nothing else shows where the gap begins.
 			if err := f.IggyLog.Partition.Journal.Amend(ctx, f.Hidden.UnsavedHoles); err != nil {
 				return false, part.TranslateUnsent(err)
 			}
@@ -351,13 +361,15 @@ func (f *Batches) refreshTail(ctx context.Context, s bounds.Snapshot) (settled b
 	return f.Bounds.ObserveTail(s.TruncationCount, tail, back.native) && f.Bounds.TruncationCount() == s.TruncationCount, nil
 }
 
+// refreshHead finds the mark at the start of the log, and reports it to the bounds. The log's first message usually
+// shows that mark, so that no request is needed.
 func (f *Batches) refreshHead(ctx context.Context) error {
 	s := f.Bounds.Snapshot()
 	if s.Head.Position == s.Start {
 		return nil
 	}
 	earlier := s.Head
-	if earlier.Position > s.Start { // a replica may have deleted less
+	if earlier.Position > s.Start { // the start has moved back, as on a node that has deleted less
 		earlier = message.Mark{}
 	}
 	earlier.Position = s.Start
@@ -367,7 +379,8 @@ func (f *Batches) refreshHead(ctx context.Context) error {
 		head, err = f.markAt(ctx, s.Start, earlier, s.Tail)
 	}
 	holes.Remove(func(h bounds.Hole) bool { return h.Next < s.Start })
-	// A consumer that waits at a hole must not be out of range, or it could reset to the end.
+	// If the log starts with a hole, keep the hole's first offset as the start. A consumer that waits there would
+	// otherwise be out of range, and could reset to the end.
 	if h, ok := holes.First(func(h bounds.Hole) bool { return h.First <= s.Start }); ok && (h.Accepted || h.To > 0) {
 		head.Offset = h.From
 	}

@@ -9,6 +9,11 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/rewrite"
 )
 
+// This file has the rules for a rewritten partition, whose older records are in a base. Say that the base has the
+// offsets below 100, its cut. All is well if the log's first offset is 100 or lower. If it is 120, then 20 offsets are
+// in neither. The rules decide whether a later base has them, whether they never had records, whether they were
+// deleted on purpose, or whether they are lost.
+
 // BaseFacts is what decides whether a partition's base and its log together have all its offsets.
 type BaseFacts struct {
 	// Base is the one that the journal names, if any. UnusableErr is why it cannot be read.
@@ -17,19 +22,21 @@ type BaseFacts struct {
 	// Positions is the log's extent in Iggy, and HeadOffset and TailOffset are the offsets at its start and end.
 	Positions              bounds.Extent
 	HeadOffset, TailOffset int64
-	// VisibleStart is the log start offset that clients see. DeletedBefore is the one that DeleteRecords, retention and
-	// compaction have stored, which is lower if VisibleStart only follows HeadOffset.
+	// VisibleStart is the log start offset that clients see. DeletedBefore is the start that DeleteRecords, retention
+	// and compaction have stored in the journal. It is the lower of the two if only a deletion in Iggy has moved
+	// VisibleStart.
 	VisibleStart, DeletedBefore int64
-	// CompactionReached is an end offset that a pass of the cleaner has seen.
+	// CompactionReached is an end offset that a compaction pass has seen, and that the log has therefore reached.
 	CompactionReached int64
-	// StartsAfterHole is true if the log had lost all its messages, and continues after a gap. It only seems
-	// sound then, and HeadOffset is the offset behind that gap if there is a base.
+	// StartsAfterHole is true if the log has lost all its messages, and continues after a gap. It can then look sound
+	// although offsets are missing. If there is a base, HeadOffset is the offset after that gap.
 	StartsAfterHole bool
-	// BasesListed is true once Iggy's bases have been compared with the log. That precedes the first append.
+	// BasesListed is true once the bases in Iggy have been compared with the log, which happens before the first
+	// append.
 	BasesListed bool
 	// NoBaseNeededBefore is the HeadOffset of the last verdict NoBaseNeeded.
 	NoBaseNeededBefore int64
-	// CanPad is true in the record format, and IggyMayDelete if Iggy's cleaner may delete segments.
+	// CanPad is true in the record format. IggyMayDelete is true if the topic has a retention limit in Iggy.
 	CanPad, IggyMayDelete bool
 }
 
@@ -45,19 +52,21 @@ func (b BaseFacts) diagnose(q *inquiry) Verdict {
 	exists, sound := b.Base.Exists(), b.UnusableErr == nil && b.NoOffsetsMissing()
 	switch {
 	case sound && exists && b.CanPad && b.Positions.Start == b.Positions.End && b.HeadOffset == b.Base.Cut:
-		// The server may skip offsets before the next message, and that gap would look like deleted segments.
+		// The log is empty, and ends at the cut. The server may skip offsets before its next message, and that gap
+		// would look like deleted segments. So the next message has to be padding.
 		return Verdict{Step: PadLog, PadTo: b.Positions.End}
 	case sound && b.BasesListed:
 		return Verdict{Step: NothingLost}
 	}
-	// A power failure can cut the commit of a base out of the journal.
+	// A power failure can remove the commit of a base from the journal, so look in Iggy for a later base than the
+	// journal's. broken is the verdict for the latest one that cannot be read, but may have had the missing offsets.
 	var broken Verdict
 	for _, name := range b.laterBases(q, sound) {
 		later := q.ask(Question{About: BaseDescription, Name: name})
 		if later.UnusableErr == nil {
 			return commit(AdoptBase, later.Base)
 		}
-		if broken.Step != ReportLoss && name.Cut >= b.HeadOffset { // it may have been complete
+		if broken.Step != ReportLoss && name.Cut >= b.HeadOffset { // it would reach the log, and may have been complete
 			broken = lacks(UnusableBase, b.DeletedBefore, b.HeadOffset, rewrite.Base{Name: name}, later.UnusableErr)
 		}
 	}
@@ -78,9 +87,10 @@ func (b BaseFacts) diagnose(q *inquiry) Verdict {
 
 // laterBases returns the bases in Iggy that may have replaced the one in the journal.
 func (b BaseFacts) laterBases(q *inquiry, sound bool) []rewrite.Name {
-	// A gateway without the permission to list them has written none.
+	// For a sound partition, a denied request counts as an empty list: a gateway that may not list bases has written
+	// none.
 	list, routine := Question{About: FreshBaseNames, Optional: sound}, sound && !b.StartsAfterHole
-	if routine { // every partition asks this once, so they share a list
+	if routine { // every partition asks this once, so they share one list
 		list.About = CachedBaseNames
 	}
 	return slices.DeleteFunc(slices.Clone(q.ask(list).Names), func(name rewrite.Name) bool {
@@ -103,22 +113,25 @@ func (b BaseFacts) diagnoseGap(q *inquiry) Verdict {
 	return commit(AdvanceCut, bridged)
 }
 
+// commit returns the verdict that repairs the partition by committing next as its base.
 func commit(step Step, next rewrite.Base) Verdict {
 	return Verdict{Step: step, Finding: Finding{NextBase: next}}
 }
 
+// lacks returns the verdict that the offsets from from up to to are lost. Accepting that makes next the base.
 func lacks(cause Cause, from, to int64, next rewrite.Base, detail error) Verdict {
 	lost := backend.Loss{From: from, To: to, Unreadable: true}
 	return Verdict{Step: ReportLoss, Finding: Finding{Cause: cause, Loss: lost, Refused: true, NextBase: next, detail: detail}}
 }
 
-// Journal is what the journal says of a partition. Its findings have no offsets.
+// Journal is what the journal says about a partition. doctor uses these facts, because it does not open partitions.
+// The findings have no offsets.
 type Journal struct {
 	Lineage logend.Lineage
 	Base    rewrite.Base
 }
 
-// diagnose also finds a base that is gone, which a leader notices only when it reads there.
+// diagnose finds a stored loss, and also a base that is gone. A leader notices the latter only when it reads the base.
 func (j Journal) diagnose(q *inquiry) Verdict {
 	current := func(name rewrite.Name) bool { return name.Generation >= j.Base.Name.Generation } // a rewrite may have replaced it meanwhile
 	switch {

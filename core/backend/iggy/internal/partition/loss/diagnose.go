@@ -8,7 +8,7 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/message"
 )
 
-// Facts is what is known of a partition on one occasion. The package's comment lists them.
+// Facts is what is known about a partition on one occasion, such as after a poll. The package comment lists the kinds.
 type Facts interface{ diagnose(*inquiry) Verdict }
 
 // Step is what a Verdict tells the caller to do.
@@ -22,9 +22,9 @@ const (
 	// The other steps are repairs, which give no record up.
 
 	EndRefusal   // serve a truncated log again, because its records are back
-	PadLog       // add messages without records to the log, up to PadTo and at least one
-	AdoptBase    // commit NextBase, whose first commit is lost
-	AdvanceCut   // commit NextBase, whose cut is behind offsets that never had a record
+	PadLog       // append messages without records, until the log reaches PadTo, and at least one
+	AdoptBase    // commit NextBase, whose first commit the journal has lost
+	AdvanceCut   // commit NextBase, whose cut is moved past offsets that never had a record
 	DropBase     // commit NextBase in place of a base that retention has passed
 	NoBaseNeeded // remember that the log needs no base before its first offset
 )
@@ -34,7 +34,7 @@ type Verdict struct {
 	Step     Step
 	Question Question
 	PadTo    message.Position
-	// Finding is that of ReportLoss. A repair has only the fields that it needs.
+	// Finding describes the loss if Step is ReportLoss. For a repair, only the fields that the repair needs are set.
 	Finding
 }
 
@@ -50,13 +50,14 @@ const (
 	BaseDescription                // what the base with Name says about itself
 )
 
-// Question is a fact that takes a request.
+// Question asks for a fact that takes a request to Iggy.
 type Question struct {
 	About    Subject
 	Position message.Position
 	Time     time.Time
 	Name     rewrite.Name
-	// Optional is true if a message that Iggy cannot read, or a list that it denies, counts as none.
+	// Optional is true if the rule can do without the answer. A message that Iggy cannot read, or a list that it
+	// denies, then counts as none, and not as an error.
 	Optional bool
 }
 
@@ -92,8 +93,8 @@ func Inquire(f Facts, ask func(Question) (Answer, error)) (_ Verdict, err error)
 	return Verdict{}, err
 }
 
-// inquiry lets the rules read as if all answers were at hand. A rule gets the zero value in place of a
-// missing answer, and Diagnose then discards its verdict and returns the question.
+// inquiry lets the rules be written as if all answers were at hand. If a rule asks a question that has no answer yet,
+// it gets the zero value, and runs on. Diagnose then discards the rule's verdict, and returns that question instead.
 type inquiry struct {
 	answers map[Question]Answer
 	open    *Question // the first one without an answer

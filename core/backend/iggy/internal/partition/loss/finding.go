@@ -27,17 +27,17 @@ const (
 // Finding is one loss of a partition that nobody has accepted. The zero value is none.
 type Finding struct {
 	Cause Cause
-	// Loss is the Kafka offsets. It is empty until they have been measured.
+	// Loss has the lost Kafka offsets. It is empty until they have been measured.
 	backend.Loss
 	// Refused is true if the partition takes no writes. Unless the cause is Hole, it serves no reads either.
 	Refused bool
 
-	// The other fields are what accepting it changes, and show whether it is still current.
+	// The other fields say what accepting the loss changes, and show whether the finding is still current.
 
-	Shortfall    Shortfall    // of a truncated log
+	Shortfall    Shortfall    // the positions that a truncated log has lost
 	SurvivingEnd message.Mark // where that log continues
 	Hole         bounds.Hole
-	Compaction   *cleaner.State // in which a base or a page was found lacking
+	Compaction   *cleaner.State // the state in which a base or a page was found to be lacking
 	NextBase     rewrite.Base   // replaces the base of that state
 
 	detail error
@@ -48,9 +48,11 @@ func OfHole(h bounds.Hole) Finding {
 	return Finding{Cause: Hole, Loss: backend.Loss{From: h.From, To: h.To, Unreadable: true}, Hole: h}
 }
 
-// ContinuedAt returns the finding of a truncated log that had reached an offset, and continues at a mark.
+// ContinuedAt returns f with the lost offsets of a truncated log, which had reached the offset reached, and continues
+// at the mark at. For a rewritten partition, it adds a note on what accepting the loss means for the compacted
+// records.
 func (f Finding) ContinuedAt(at message.Mark, reached int64) Finding {
-	// Nothing may tell how many records the last lost messages had.
+	// It may be unknown how many records the last lost messages had, so the loss covers at least one offset.
 	f.SurvivingEnd, f.Loss = at, backend.Loss{From: at.Offset, To: max(reached, at.Offset+1)}
 	switch cut := f.Shortfall.Cut; {
 	case f.From < cut:

@@ -5,15 +5,18 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/message"
 )
 
-// maxPadding is the most messages that are added to a log.
+// This file has the rules for a log that has lost its end. The simplest sign is a log that is shorter than it was. But
+// the log may have grown again, or have been purged and refilled. So the rules also compare its messages with those
+// that the lineage remembers (logend.Lineage). The same comparison shows when lost records have come back.
+
+// maxPadding is the largest number of messages with which a log is padded up to the cut of its base.
 const maxPadding = 4 << 20
 
-// Poll is what a response shows of a log. Its length does not prove that it is still the same log: see
-// logend.Lineage.
+// Poll is what the response to a poll shows about a log.
 type Poll struct {
 	BeforeRequest logend.PollStart
 	End           message.Position
-	// First is the log's first message, if the response has it. It does not count once a loss is known.
+	// First is the log's first message, if the response has it. It is ignored once a loss is known.
 	First logend.Landmark
 }
 
@@ -37,7 +40,7 @@ func (p Poll) diagnoseShort(q *inquiry) Verdict {
 	known := p.BeforeRequest.Lineage
 	s := Shortfall{BeforeRequest: p.BeforeRequest, FirstLost: q.firstLost(known, p.End), LogEnd: p.End}
 	switch {
-	case s.FirstLost < s.LogEnd: // it is another log
+	case s.FirstLost < s.LogEnd: // even the remaining messages are those of another log
 	case !known.Lost:
 		s.NoticedAt = q.ask(Question{About: ServerTime, Time: p.BeforeRequest.Began}).Time
 	case known.FirstLost < s.LogEnd:
@@ -46,8 +49,8 @@ func (p Poll) diagnoseShort(q *inquiry) Verdict {
 	return s.report()
 }
 
-// ReusedPosition is a send that has got the positions from First up to End, although the log had passed First
-// before. A poll would not show that, if the send has filled the log again.
+// ReusedPosition is a send that has got the positions from First up to End, although the log had passed First before.
+// So the log has lost records. A poll would not show that if the send has brought the log back to its former length.
 type ReusedPosition struct {
 	BeforeRequest logend.PollStart
 	First, End    message.Position
@@ -58,14 +61,15 @@ func (r ReusedPosition) diagnose(q *inquiry) Verdict {
 	return Shortfall{BeforeRequest: r.BeforeRequest, FirstLost: firstLost, LogEnd: r.End}.report()
 }
 
-// Recreation is a poll that has reached a new partition of the same number. It has none of the records.
+// Recreation is a poll that has reached a new partition with the same number, which has none of the former records.
 type Recreation struct{ BeforeRequest logend.PollStart }
 
 func (r Recreation) diagnose(*inquiry) Verdict {
 	return Shortfall{BeforeRequest: r.BeforeRequest, Recreated: true}.report()
 }
 
-// firstLost returns where the loss of a log begins that now ends at a position.
+// firstLost returns the first lost position of a log that now ends at end. That is end itself, unless the log's first
+// message shows that the whole log was replaced, in which case it is 0.
 func (q *inquiry) firstLost(known logend.Lineage, end message.Position) message.Position {
 	if end == 0 || !known.First.Known() || known.Lost && known.FirstLost == 0 {
 		return end
@@ -76,9 +80,9 @@ func (q *inquiry) firstLost(known logend.Lineage, end message.Position) message.
 	return end
 }
 
-// replaced reports whether a log that began with one message is another log, now that it begins
-// with first. Retention explains a later message. A replica that has deleted less explains an earlier
-// one, if the known message still follows.
+// replaced reports whether the log has been replaced by another. known is the message with which it used to begin, and
+// first is the one with which it begins now. If first lies later, retention explains that. If it lies earlier, the
+// response may be from a node that has deleted less, provided that the known message still follows.
 func (q *inquiry) replaced(known, first logend.Landmark, end message.Position) bool {
 	switch {
 	case !known.Known() || !first.Known() || first.Position > known.Position:
@@ -90,15 +94,17 @@ func (q *inquiry) replaced(known, first logend.Landmark, end message.Position) b
 	return present.Position == known.Position && !known.Is(present)
 }
 
-// restored reports whether a log that has reached a position again has its former records up to there.
-// A server can show a log as empty while it loads it, and an operator can put files back.
+// restored reports whether a log that has lost records, and has reached the position end again, has its former
+// messages up to there. That happens if a server showed the log as empty while it was loading it, or if an operator
+// has put files back. The proof is the lineage's witness: a message from the lost part that the gateway remembers.
 func (q *inquiry) restored(known logend.Lineage, end message.Position) bool {
 	if witness := known.Witness(); witness.Known() && witness.Position < end {
 		if present := q.messageFrom(witness.Position); present.Known() && present.Position == witness.Position {
 			return witness.Is(present)
 		}
 	}
-	// Release 0.4.0 stores no witness, and retention may have deleted it.
+	// There may be no witness to compare: release 0.4.0 stores none, and retention may have deleted it. A last message
+	// that was appended before the loss was noticed is then taken for the original.
 	if known.NoticedAt == 0 {
 		return false
 	}
@@ -112,38 +118,40 @@ func (q *inquiry) messageFrom(at message.Position) logend.Landmark {
 
 // Shortfall is the positions that a truncated log has lost.
 type Shortfall struct {
-	// BeforeRequest is what was known when the request began that has shown it.
+	// BeforeRequest is what was known about the log before the request that has revealed the loss.
 	BeforeRequest logend.PollStart
 	// FirstLost is the first lost position. LogEnd is where the log ends now, which new messages may have
 	// moved beyond FirstLost.
 	FirstLost, LogEnd message.Position
-	// NoticedAt is for logend.Lineage.NoticedAt.
+	// NoticedAt is a server time from before the loss was noticed, or 0; see logend.Lineage.NoticedAt.
 	NoticedAt uint64
 	// PartlyRestored is true if the records before FirstLost were missing too, and are back.
 	PartlyRestored bool
 	Recreated      bool
-	// Cut is that of the partition's base, or 0. It is set when the shortfall is recorded.
+	// Cut is the cut of the partition's base, or 0. It is set when the shortfall is recorded.
 	Cut int64
 }
 
-// report leaves the offsets to Finding.ContinuedAt. Finding them can fail, so the loss is recorded first.
+// report returns the verdict for a truncation. Its finding has no Kafka offsets yet, because finding those can fail,
+// and the loss has to be recorded in any case. Finding.ContinuedAt adds them later.
 func (s Shortfall) report() Verdict {
 	return Verdict{Step: ReportLoss, Finding: Finding{Cause: Truncated, Refused: true, Shortfall: s}}
 }
 
-// diagnose decides whether a log in the record format can continue at the cut of its base, although it
-// has lost records below that. Iggy assigns its offsets, so the base would otherwise lose those records
-// too, and with them the keys whose earlier values they have superseded.
+// diagnose decides whether a truncated log in the record format can be padded up to the cut of its base. Say that the
+// cut is 100, and the log now ends at 90. Iggy would give the next record offset 90, so the base would have to give up
+// its records from 90 on. Their keys would be lost altogether, because compaction has removed the earlier values. With
+// ten messages of padding, the log continues at 100, and the base stays whole.
 //
-// A log that ends at the cut gets one message. It may be empty, and the offsets that a server skips
-// after a crash would then look like deleted segments.
+// A log that ends exactly at the cut gets one message of padding too. It may be empty, and any offsets that the server
+// skips after a crash would then look like deleted segments.
 func (s Shortfall) diagnose(q *inquiry) Verdict {
 	cut := message.Position(s.Cut)
 	if cut == 0 || s.Recreated || cut < s.FirstLost || cut-s.FirstLost > maxPadding {
 		return s.report()
 	}
 	switch next := q.ask(Question{About: MessageFrom, Position: s.FirstLost}); {
-	case next.IsPadding: // an earlier call has begun, maybe behind skipped offsets
+	case next.IsPadding: // an earlier call has begun the padding, perhaps after offsets that the server has skipped
 		return Verdict{Step: PadLog, PadTo: max(cut, next.Message.Position)}
 	case next.Message.Known(), s.FirstLost < s.LogEnd: // other messages have taken the offsets, and their writers expect them to be served
 		return s.report()

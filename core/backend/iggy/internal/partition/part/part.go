@@ -1,6 +1,6 @@
-// Package part is what all components of a partition share, and what does not depend on its log: the
-// settings, its identity, a lock and the translation of errors. Nothing here knows an offset or
-// sends a request. What is known about the log belongs in package bounds.
+// Package part has what all components of a partition share, and what does not depend on its log: the settings
+// ([Config]), the partition's names ([Identity]), a lock that can be given up ([Mutex]), and the translation of
+// errors. Nothing here sends a request. What is known about the log belongs in package bounds.
 package part
 
 import (
@@ -52,7 +52,7 @@ type Config struct {
 	MaxAborted int64
 }
 
-// Identity names a partition in Iggy, in the journal and in the log, and says whether it is served.
+// Identity names a partition in Iggy, in the journal and in the gateway's log lines, and says whether it is served.
 type Identity struct {
 	ID        backend.Partition
 	IggyTopic driver.Topic
@@ -67,16 +67,17 @@ type Identity struct {
 	topic atomic.Pointer[catalog.Topic]
 }
 
-// SetTopic replaces the topic. nil means that the partition was deleted. Requests name the
-// topic, so they would then reach any new topic of the same name.
+// SetTopic replaces the topic. nil means that the partition was deleted. It must then send no more requests, because
+// requests name their topic, and would reach any new topic of the same name.
 func (p *Identity) SetTopic(t *catalog.Topic) { p.topic.Store(t) }
 
 // Topic returns the partition's topic as it is now, or nil if the partition was deleted.
 func (p *Identity) Topic() *catalog.Topic { return p.topic.Load() }
 
+// Deleted reports whether the partition was deleted.
 func (p *Identity) Deleted() bool { return p.topic.Load() == nil }
 
-// errDeleting is for a topic whose name may already mean a new one.
+// errDeleting is the error while a topic is being deleted. Its name in Iggy may already belong to a new topic.
 var errDeleting = fmt.Errorf("%w: the topic is being deleted", backend.ErrUnavailable)
 
 // CheckServed returns why the partition serves no request, or nil.
@@ -90,14 +91,16 @@ func (p *Identity) CheckServed() error {
 	return p.WhyReleased()
 }
 
+// LogAppendTime reports whether the topic's records get the append time as their timestamp.
 func (p *Identity) LogAppendTime() bool {
 	t := p.Topic()
 	return t != nil && t.Info.Config.LogAppendTime
 }
 
+// Key returns the partition's key in the journal for one kind of value.
 func (p *Identity) Key(prefix string) string { return metastore.PartitionKey(prefix, p.ID) }
 
-// Unsaved returns a change, unless the journal has its value.
+// Unsaved returns a list with change, or nil if the journal has that value already.
 func (p *Identity) Unsaved(change journal.Change) []journal.Change {
 	if stored, _ := p.Journal.Get(change.Key); bytes.Equal(stored, change.Value) {
 		return nil
@@ -114,7 +117,8 @@ func (p *Identity) StoredNumber(prefix, what string) int64 {
 	return n
 }
 
-// Search finds an index among partitions that are sorted by it.
+// Search returns where the partition with an index is in a list that is sorted by index, or where it would be
+// inserted. It is fast if the list has all partitions.
 func Search[P any](partitions []P, index int64, indexOf func(P) uint32) (int, bool) {
 	if 0 <= index && index < int64(len(partitions)) && int64(indexOf(partitions[index])) == index {
 		return int(index), true
@@ -142,7 +146,8 @@ func GoneError(err error) error {
 	return nil
 }
 
-// TranslateUnsent translates the error of a step before a send, when no record has been written.
+// TranslateUnsent translates the error of a step that precedes a send. No record has been written then, so even a
+// timeout, or a commit of unknown outcome, becomes backend.ErrUnavailable, after which a client can safely retry.
 func TranslateUnsent(err error) error {
 	switch {
 	case err == nil:
@@ -155,6 +160,7 @@ func TranslateUnsent(err error) error {
 	return err
 }
 
+// OutOfRange returns the backend.ErrOffsetOutOfRange for an offset outside b.
 func OutOfRange(offset int64, b backend.Bounds) error {
 	return fmt.Errorf("%w: %d of %d to %d", backend.ErrOffsetOutOfRange, offset, b.Start, b.End)
 }
@@ -162,9 +168,10 @@ func OutOfRange(offset int64, b backend.Bounds) error {
 // Mutex is a lock that a caller can stop waiting for.
 type Mutex chan struct{}
 
+// NewMutex returns an unlocked Mutex. The zero value cannot be used.
 func NewMutex() Mutex { return make(Mutex, 1) }
 
-// Lock takes a free lock even if ctx has ended.
+// Lock waits for the lock until ctx ends. If the lock is free, Lock takes it even if ctx has ended already.
 func (m Mutex) Lock(ctx context.Context) error {
 	if m.TryLock() {
 		return nil

@@ -12,12 +12,15 @@ import (
 	"github.com/iggykafka/gateway/internal/util/backoff"
 )
 
-// pin returns what the journal has.
+// This file keeps the pin (see the package comment). The journal has the value that the pin should have, and is
+// changed first. The server is then given that value.
+
+// pin returns the pin as the journal has it.
 func (s *Segments) pin() logstart.Pin {
 	return metastore.ReadCleanup(s.Partition.Journal, s.Partition.ID).Pin
 }
 
-// changePin changes it in the journal, if valid still returns true.
+// changePin changes the pin in the journal, if valid still returns true at the time of the commit.
 func (s *Segments) changePin(ctx context.Context, valid func() bool, change func(*logstart.Pin)) error {
 	return s.Partition.Journal.ChangeCleanup(ctx, s.Partition.ID, func(c *metastore.Cleanup) {
 		if valid() {
@@ -26,12 +29,13 @@ func (s *Segments) changePin(ctx context.Context, valid func() bool, change func
 	})
 }
 
-// raise lets the server delete the messages before a position.
+// raise moves the pin up to keep, in the journal and on the server. The server may then delete the messages before it.
 func (s *Segments) raise(ctx context.Context, keep message.Position, valid func() bool) error {
 	if err := s.changePin(ctx, valid, func(p *logstart.Pin) { p.Raise(keep) }); err != nil {
 		return err
 	}
-	// A deletion that has to wait comes here in every round. More writes would leave a node that lags further behind.
+	// A deletion that has to wait gets here in every round. Do not store the same pin again if the server has it,
+	// because each write leaves a node that lags further behind.
 	if pin := s.pin(); s.confirmed == (confirmation{pin.Keep, s.Generation()}) {
 		offset, present, err := s.Caps.Segments.Pinned(ctx, s.Partition.IggyTopic, s.Partition.Index)
 		if err != nil || present && offset == pin.Offset() {
@@ -56,8 +60,8 @@ func (s *Segments) store(ctx context.Context, valid func() bool) error {
 	})
 }
 
-// replicas asks the nodes of a cluster for their pins. If the pin is the partition's first, it gives the nodes
-// that respond some time to apply it.
+// replicas asks the nodes of a cluster for their pins. first is true if the partition has just got its first pin. The
+// nodes that respond then get some time to apply it.
 func (s *Segments) replicas(ctx context.Context, first bool) ([]logstart.Replica, error) {
 	for checks := 1; ; checks++ {
 		replicas, err := s.Caps.Segments.Pins(ctx, s.Partition.IggyTopic, s.Partition.Index, uint64(s.pinnedAt)) // #nosec G115 -- not negative
@@ -71,9 +75,11 @@ func (s *Segments) replicas(ctx context.Context, first bool) ([]logstart.Replica
 	}
 }
 
-// stillUnpinned returns logstart.ErrUnpinned while some nodes have the pin, and others hold a deletion back. It sends
-// no poll, which on a node that lags leads to a barrier. That is a write, and a write during the election that
-// follows the node's return can stop the partition on server 0.9.
+// stillUnpinned returns logstart.ErrUnpinned if an earlier round has stored the pin, and some nodes have it, but
+// others still hold the deletion back.
+//
+// Delete calls it first, to avoid its own polls in that case. A poll of a node that lags leads to a barrier, which is
+// a write. On server 0.9, a write during the election that follows a node's return can stop the partition.
 func (s *Segments) stillUnpinned(ctx context.Context, keep message.Position) error {
 	pin := s.pin()
 	if !pin.Pinned || pin.Keep < keep || s.confirmed != (confirmation{pin.Keep, s.Generation()}) {
@@ -86,9 +92,10 @@ func (s *Segments) stillUnpinned(ctx context.Context, keep message.Position) err
 	return pin.CheckNodes(replicas)
 }
 
-// announce stores that a cluster is about to get a request, or returns why it must not get one.
+// announce stores in the journal that a cluster is about to get a request to delete segments, so that no leader sends
+// another while this one may still take effect. If no request may be sent now, it returns the reason.
 func (s *Segments) announce(ctx context.Context, first message.Position, replicas []logstart.Replica, valid func() bool) error {
-	if len(replicas) == 0 { // a single server has one log, and the driver waits until its requests have settled
+	if len(replicas) == 0 { // a single server has one log, and the driver waits until it has finished with a request
 		return nil
 	}
 	before := s.pin()
@@ -107,8 +114,9 @@ func (s *Segments) announce(ctx context.Context, first message.Position, replica
 	return err
 }
 
-// Tend keeps the pin of a partition that has one: it restores a lost pin, lowers it after an accepted
-// loss, and keeps it out of the way of Iggy's own retention. It usually sends no request.
+// Tend maintains the pin of a partition that has one. It stores the pin again if the server may have lost it, or if an
+// accepted loss has lowered it. It also raises the pin, so that it does not hold back Iggy's own retention. It usually
+// sends no request.
 func (s *Segments) Tend(ctx context.Context) error {
 	pin := s.pin()
 	if !pin.Pinned || s.Caps.Segments == nil || s.Bounds.Snapshot().Refusal != nil {
@@ -122,7 +130,8 @@ func (s *Segments) Tend(ctx context.Context) error {
 	return s.followRetention(ctx)
 }
 
-// restore stores the pin again, because the server may have restarted without it, or have another one.
+// restore gives the server the journal's pin again, because the server may have restarted without it, or have another
+// one. If the journal has lost a later pin, that is recovered first; see logstart.Pin.Recover.
 func (s *Segments) restore(ctx context.Context) error {
 	offset, present, err := s.Caps.Segments.Pinned(ctx, s.Partition.IggyTopic, s.Partition.Index)
 	if err != nil {

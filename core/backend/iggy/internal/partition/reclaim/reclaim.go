@@ -1,5 +1,10 @@
-// Package reclaim deletes a partition's leading segments, so that no late request can delete more.
-// It does the I/O for logstart.Pin, whose package has the rules and the invariants.
+// Package reclaim deletes the leading segments of a partition's log.
+//
+// A request to Iggy names only a number of segments. If it arrived late, after another deletion, it would delete
+// segments that are still needed. But Iggy keeps the segments that a stored consumer offset has not passed. So before
+// each deletion, the gateway stores such an offset, the "pin", at the first message that has to stay.
+//
+// This package does the I/O. The rules and the invariants are in package logstart, with logstart.Pin.
 package reclaim
 
 import (
@@ -27,7 +32,8 @@ import (
 )
 
 const (
-	// A deletion that has not begun after so many checks, so far apart, is blocked.
+	// After a request, the log's start is checked up to deletionChecks times, deletionInterval apart. If it has not
+	// moved by then, the deletion counts as blocked.
 	deletionChecks   = 30
 	deletionInterval = 100 * time.Millisecond
 	// segmentsPerSecond is how fast the server deletes.
@@ -35,7 +41,7 @@ const (
 )
 
 var (
-	// ErrNativeMessages keeps the messages that the cleaner does not see.
+	// ErrNativeMessages prevents the deletion of messages that the cleaner does not see, and so has not judged.
 	ErrNativeMessages = errors.New("no segment is deleted, because native Iggy clients have written to a partition in the batch format")
 
 	errLimited   = errors.New("no segment is deleted, because a native Iggy client has given the topic a retention limit in Iggy")
@@ -49,7 +55,7 @@ type Bounds interface {
 	NativeMessages() int64
 }
 
-// Segments are those of one partition. Only the cleaner's goroutine uses them.
+// Segments deletes the segments of one partition. Only the cleaner's goroutine uses it.
 type Segments struct {
 	Partition *part.Identity
 	Server    driver.Storage
@@ -68,13 +74,15 @@ type Segments struct {
 	pinnedAt message.Position
 }
 
-// confirmation is a pin that the server was known to have. It may have restarted in any later generation.
+// confirmation is a pin that the server was known to have in one generation of the driver. In a later generation, the
+// server may have restarted without it.
 type confirmation struct {
 	keep       message.Position
 	generation uint64
 }
 
-// Sample describes the sealed segments. After backend.ErrUnavailable, a later call may succeed.
+// Sample counts the sealed segments, which are all but the last, and returns the log's bounds at that time. After
+// backend.ErrUnavailable, a later call may succeed.
 func (s *Segments) Sample(ctx context.Context) (cleaner.Sample, error) {
 	before, err := s.probe(ctx)
 	if err != nil || before.End == 0 {
@@ -84,7 +92,9 @@ func (s *Segments) Sample(ctx context.Context) (cleaner.Sample, error) {
 	if err != nil {
 		return cleaner.Sample{}, s.IggyLog.PollError(err)
 	}
-	after, err := s.probe(ctx) // the statistics can count a segment before they show its last offset
+	// Poll again, because the statistics can count a segment before they show its last offset. This also shows whether
+	// segments were deleted meanwhile.
+	after, err := s.probe(ctx)
 	if err != nil {
 		return cleaner.Sample{}, err
 	}
@@ -99,9 +109,11 @@ func (s *Segments) Sample(ctx context.Context) (cleaner.Sample, error) {
 	return cleaner.Sample{First: after.Start, End: after.End, Count: max(d.SegmentsCount, 1) - 1}, nil
 }
 
-// Delete deletes the segments of a sample, and waits for that. No message before its end may be
-// needed while valid returns true. It can be repeated: once the log begins elsewhere, it deletes only if
-// nothing has been appended.
+// Delete deletes the segments of a sample, and waits until they are gone. The caller promises that no message before
+// sample.End is needed for as long as valid returns true.
+//
+// Delete can be repeated with the same sample. If the log's start has moved since, sample.Count is out of date. Delete
+// then uses a new count if nothing has been appended, and otherwise deletes nothing.
 func (s *Segments) Delete(ctx context.Context, sample cleaner.Sample, valid func() bool) error {
 	if sample.Count == 0 {
 		return nil
@@ -123,7 +135,8 @@ func (s *Segments) Delete(ctx context.Context, sample cleaner.Sample, valid func
 	if err != nil {
 		return err
 	}
-	now, err := s.Sample(ctx) // after the pin, which may have released an earlier request
+	// Count after the pin is raised, because that may have let an earlier request take effect.
+	now, err := s.Sample(ctx)
 	if err != nil {
 		return err
 	}
@@ -134,7 +147,7 @@ func (s *Segments) Delete(ctx context.Context, sample cleaner.Sample, valid func
 	if now.First != sample.First || count == 0 {
 		return nil
 	}
-	if s.limited() { // Iggy's cleaner could change what the count means
+	if s.limited() { // Iggy's own retention could delete segments first, and the count would then mean later ones
 		return errLimited
 	}
 	if err := s.announce(ctx, now.First, replicas, valid); err != nil {
@@ -143,7 +156,8 @@ func (s *Segments) Delete(ctx context.Context, sample cleaner.Sample, valid func
 	return s.send(ctx, now.First, count, valid)
 }
 
-// send requests a deletion, waits for its effect, and records what else has become of it.
+// send requests the deletion of count segments from a log that starts at first, and waits for its effect. If the
+// request was certainly not executed, or was answered without any effect, send notes that in the journal.
 func (s *Segments) send(ctx context.Context, first message.Position, count uint32, valid func() bool) error {
 	exists := func() bool { return !s.Partition.Deleted() }
 	sent := false
@@ -167,7 +181,8 @@ func (s *Segments) send(ctx context.Context, first message.Position, count uint3
 	}
 }
 
-// await returns when the server has had the time to delete some segments, from a first position on.
+// await waits until the log no longer starts at first, and then for as long as the server needs to delete count
+// segments. It returns cleaner.ErrBlocked if the start does not move.
 func (s *Segments) await(ctx context.Context, first message.Position, count uint32) error {
 	for range deletionChecks {
 		now, err := s.probe(ctx)
@@ -194,7 +209,7 @@ func (s *Segments) limited() bool {
 	return t != nil && !catalog.Unlimited(t.Retention)
 }
 
-// probe returns the bounds in Iggy, if the server has just shown both.
+// probe polls the start and the end of the log in Iggy. It fails if either cannot be relied on for a deletion.
 func (s *Segments) probe(ctx context.Context) (bounds.Extent, error) {
 	_, err := s.IggyLog.PollStartAndEnd(ctx)
 	if err == nil {
@@ -211,7 +226,8 @@ func (s *Segments) probe(ctx context.Context) (bounds.Extent, error) {
 	return bounds.Extent{Start: state.Start, End: state.End}, err
 }
 
-// request sends one that names the topic, which must not be recreated meanwhile.
+// request calls send if the gateway still holds its lease, the partition is served, and valid returns true. A request
+// names its topic, so request holds the lock that keeps the topic from being deleted and recreated meanwhile.
 func (s *Segments) request(ctx context.Context, valid func() bool, send func() error) error {
 	if err := s.Partition.Journal.Current(ctx); err != nil {
 		return err
