@@ -71,7 +71,8 @@ func (l *Logs) pollMoved(ctx context.Context, t *Topic) {
 	}
 	last.messages = messages
 	for _, d := range details.Partitions {
-		p, removed := find(t.Partitions, int64(d.Id)), d.CurrentOffset+1-d.MessagesCount
+		p := find(t.Partitions, int64(d.Id))
+		removed := d.CurrentOffset + 1 - d.MessagesCount
 		if !audited(p) || d.CurrentOffset == 0 || removed == last.removed[d.Id] {
 			continue
 		}

@@ -81,7 +81,8 @@ func (l *Logs) saveProducers(ctx context.Context, partitions iter.Seq[*Partition
 		}
 		for p := range partitions {
 			if changes, confirm := p.ProducerChanges(leaving, limit-len(all)); changes != nil {
-				all, confirmations = append(all, changes...), append(confirmations, confirm)
+				all = append(all, changes...)
+				confirmations = append(confirmations, confirm)
 			}
 		}
 		return l.commitAndConfirm(ctx, all, confirmations)
@@ -105,6 +106,7 @@ func (l *Logs) saveEnds(ctx context.Context, partitions iter.Seq[*Partition], en
 	_ = l.env.checkpointing.Exclusively(ctx, func() error { return l.commitEnds(ctx, partitions, endOf) })
 }
 
+// commitEnds is saveEnds for a caller that holds the checkpoint lock. endOf chooses the end to save for a partition.
 func (l *Logs) commitEnds(ctx context.Context, partitions iter.Seq[*Partition], endOf func(*bounds.Checkpoint) message.Position) error {
 	var changes []journal.Change
 	var confirmations []func()
@@ -122,7 +124,9 @@ func (l *Logs) commitEnds(ctx context.Context, partitions iter.Seq[*Partition], 
 		}
 		changes = append(changes, p.hidden.UnsavedHoles()...)
 		changes = append(changes, c.UnsavedTail(end)...)
-		if h := p.bounds.History.Unsaved(p.bounds.Visible().Start); h != nil && c.OffsetUpTo(end) > h.Latest().Offset {
+		// A new leader epoch is saved here only once the saved end shows that it has records.
+		h := p.bounds.History.Unsaved(p.bounds.Visible().Start)
+		if h != nil && c.OffsetUpTo(end) > h.Latest().Offset {
 			changes = append(changes, p.bounds.History.Change(h))
 			confirmations = append(confirmations, func() { p.bounds.History.SetSaved(h) })
 		}
@@ -141,7 +145,8 @@ func (l *Logs) checkpointTransactions(ctx context.Context) {
 		p.txns.Save(ctx)
 	})
 	n, limit := l.Aborted(), l.env.txns.MaxAborted
-	if before := l.env.txns.AbortedCount.Swap(n); before < limit && n >= limit {
+	before := l.env.txns.AbortedCount.Swap(n)
+	if before < limit && n >= limit {
 		l.env.Log.Error("new transactions are rejected, because the logs hold too many aborted ones; shorten the retention of their topics, or delete records",
 			zap.Int64("aborted", n), zap.Int64("limit", limit))
 	}

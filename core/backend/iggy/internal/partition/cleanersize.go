@@ -19,27 +19,40 @@ func (l cleanerLog) Size(ctx context.Context, from, to, enough int64, throttle *
 	if view != nil {
 		size, err = view.Size(ctx, from, to)
 	}
-	if from = max(from, cut); err != nil || from >= to {
+	from = max(from, cut)
+	if err != nil || from >= to {
 		return size, err
 	}
 	span, err := format.Span(ctx, p.format, from, to)
-	for at := max(span.Start, p.bounds.Positions().Start); err == nil && at < span.End && size < enough; {
+	at := max(span.Start, p.bounds.Positions().Start)
+	for err == nil && at < span.End && size < enough {
 		known, gap := p.bounds.Sizes.Profile.Bytes(at, span.End)
-		if size += known; gap.Start == gap.End || size >= enough {
+		size += known
+		if gap.Start == gap.End || size >= enough {
 			break
 		}
-		// Read one chunk of the gap at a time, so that the profile shows where the large messages are.
-		read := bounds.Span{First: gap.Start, Next: gap.End}
-		err = p.scanner.Scan(ctx, gap.Start, gap.End, func(m *message.Message) bool {
-			if read.Bytes += message.Size(m); read.Bytes >= bounds.ScanBytes {
-				read.Next = message.PositionOf(m) + 1
-			}
-			return read.Bytes < bounds.ScanBytes
-		})
-		if err == nil {
-			p.bounds.Sizes.Profile.Fill(read)
-		}
-		size, at, err = size+read.Bytes, read.Next, cmp.Or(err, throttle.Spend(ctx, read.Bytes))
+		chunk, readErr := p.profileChunk(ctx, gap)
+		size += chunk.Bytes
+		at = chunk.Next
+		err = cmp.Or(readErr, throttle.Spend(ctx, chunk.Bytes))
 	}
 	return size, err
+}
+
+// profileChunk reads the first messages of a range that the profile lacks, adds them to the profile, and returns their
+// span. It reads only about bounds.ScanBytes, so that the profile shows where in the range the large messages are.
+func (p *Partition) profileChunk(ctx context.Context, gap bounds.Extent) (bounds.Span, error) {
+	chunk := bounds.Span{First: gap.Start, Next: gap.End}
+	err := p.scanner.Scan(ctx, gap.Start, gap.End, func(m *message.Message) (more bool) {
+		chunk.Bytes += message.Size(m)
+		if chunk.Bytes < bounds.ScanBytes {
+			return true
+		}
+		chunk.Next = message.PositionOf(m) + 1
+		return false
+	})
+	if err == nil {
+		p.bounds.Sizes.Profile.Fill(chunk)
+	}
+	return chunk, err
 }

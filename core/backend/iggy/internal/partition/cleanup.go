@@ -74,7 +74,8 @@ func (l cleanerLog) Extent(ctx context.Context) (cleaner.Extent, error) {
 // baseFrom returns the cut, and also the base if offset is below the cut. Otherwise view is nil.
 func (l cleanerLog) baseFrom(ctx context.Context, offset int64) (view *base.View, cut int64, err error) {
 	state := l.State()
-	if cut = state.Base().Cut; offset < cut {
+	cut = state.Base().Cut
+	if offset < cut {
 		view, err = l.p.bases.View(ctx, state)
 	}
 	return view, cut, err
@@ -86,7 +87,9 @@ func (l cleanerLog) Scan(ctx context.Context, from, to int64, visit func(cleaner
 	if view != nil {
 		more, err = view.Scan(ctx, from, to, visit)
 	}
-	if from = max(from, cut); err != nil || !more || view != nil && from >= to {
+	from = max(from, cut)
+	baseHadAll := view != nil && from >= to
+	if err != nil || !more || baseHadAll {
 		return err
 	}
 	span, err := format.Span(ctx, p.format, from, to)
@@ -262,7 +265,9 @@ func (l *retentionLog) DeleteBefore(ctx context.Context, position int64) error {
 func (p *Partition) firstAppended(ctx context.Context, span bounds.Extent) (ms int64, found bool, err error) {
 	s := p.bounds.Snapshot()
 	from := max(span.Start, s.Start)
-	if readable, _ := p.hidden.Gaps.After(from); readable == s.Start && from < span.End && s.BoundsKnown() && s.First.Appended > 0 {
+	readable, _ := p.hidden.Gaps.After(from)
+	beginsWithFirstMessage := readable == s.Start && from < span.End
+	if beginsWithFirstMessage && s.BoundsKnown() && s.First.Appended > 0 { // the bounds remember its time
 		return p.env.cfg.Clock.LocalMs(s.First.Appended), true, nil
 	}
 	m, err := p.scanner.FirstMessage(ctx, from, span.End)

@@ -71,8 +71,10 @@ func (c *copier) copyLog(ctx context.Context, at, cut int64) error {
 		// Skipping hidden offsets can take a search, which costs more than reading one more response. So they are
 		// skipped only if they fill more than a response, or if Iggy has deleted them.
 		count := max(1, min(int64(bounds.ScanBytes/f.OffsetSize()), bounds.ScanMessages*int64(c.p.OffsetsPerMessage())))
-		if visible := c.state.NextVisible(at); visible-at > count || at < c.p.bounds.Snapshot().Head.Offset {
-			if at = visible; at >= cut {
+		visible := c.state.NextVisible(at)
+		if visible-at > count || at < c.p.bounds.Snapshot().Head.Offset {
+			at = visible
+			if at >= cut {
 				break
 			}
 		}
@@ -122,7 +124,8 @@ func (c *copier) copyMessages(ctx context.Context, messages []message.Message) e
 	})
 	retained := format.Filter{Memory: c.p.bases.Memory, From: c.state.Start(), Until: math.MaxInt64}
 	for _, built := range batches {
-		e := base.Entry{Appended: times[sort.Search(len(times), func(i int) bool { return times[i].offset > built.LastOffset() })-1].ms}
+		firstAfter := sort.Search(len(times), func(i int) bool { return times[i].offset > built.LastOffset() })
+		e := base.Entry{Appended: times[firstAfter-1].ms}
 		if err == nil {
 			e.Batch, err = retained.Apply(ctx, built.Batch)
 		}

@@ -106,7 +106,8 @@ func (l *Logs) findLoss(ctx context.Context, id backend.Partition, use func() er
 	}
 	used := use()
 	refusal, refused := errors.AsType[loss.Refusal](used)
-	switch p = l.find(id); {
+	p = l.find(id)
+	switch {
 	case p != nil && refused:
 		return p, refusal.Finding, nil
 	case p == nil, used != nil && !errors.Is(used, driver.ErrFailedRead):
@@ -175,7 +176,8 @@ func (p *Partition) checkHoles(ctx context.Context, thorough bool) error {
 		}
 		h := known
 		if thorough || !lastFails {
-			if p.hidden.Holes.Remove(func(other bounds.Hole) bool { return other == known }); !firstFails {
+			p.hidden.Holes.Remove(func(other bounds.Hole) bool { return other == known })
+			if !firstFails { // a reader that meets the rest of the hole finds it again
 				continue
 			}
 			if h, err = p.log.HoleAt(ctx, poll, known.First); err != nil {
@@ -185,7 +187,8 @@ func (p *Partition) checkHoles(ctx context.Context, thorough bool) error {
 		if h, err = p.numberHole(ctx, h); err != nil {
 			return err
 		}
-		if p.hidden.Holes.Put(h); h != known {
+		p.hidden.Holes.Put(h)
+		if h != known {
 			p.Log.Warn("consumers wait before records that Iggy cannot read; repair its disk, or give the records up with `kafka-gateway topics accept-loss`",
 				zap.String("offsets", h.Offsets()))
 		}

@@ -163,56 +163,69 @@ func (l *Logs) update(changed catalog.Changes, open openFunc) {
 	for id, described := range changed {
 		if described == nil {
 			delete(next, id)
-			continue
-		}
-		t := &Topic{Topic: described}
-		var existing []*Partition
-		if old := previous[id]; old != nil && old.At == t.At {
-			existing, t.stats = old.Partitions, old.stats
 		} else {
-			t.stats = &topicStats{Stats: l.env.poller.NewStats(t.At), kind: format.Of(&t.Info.Config), bases: base.NewListing()}
+			next[id] = l.openTopic(id, described, previous[id], open)
 		}
-		var tracked []*bounds.Tracker
-		for i := range described.Info.Partitions {
-			if p := open(backend.Partition{Topic: id, Index: i}, find(existing, int64(i)), t.stats); p != nil {
-				p.setTopic(described)
-				t.Partitions, tracked = append(t.Partitions, p), append(tracked, p.bounds)
-			}
-		}
-		t.stats.SetPartitions(tracked)
-		if described.New && existing == nil {
-			t.stats.AssumeEmpty()
-		}
-		next[id] = t
 	}
 	l.topics.Store(&next)
+
 	for id := range changed {
-		old := previous[id]
-		if old == nil {
-			continue
-		}
-		t := next[id]
-		gone := t == nil || t.At != old.At
-		if gone {
-			old.stats.SetPartitions(nil)
-		}
-		for _, p := range old.Partitions {
-			if gone || find(t.Partitions, int64(p.Index)) != p {
-				p.close(gone || p.ID.Index >= t.Info.Partitions)
-			}
-		}
-		if !gone && t.Info.Partitions < old.Info.Partitions {
-			// Save the ends of the removed partitions. If they are added again, those ends show that the offsets of
-			// consumer groups refer to other records.
-			first, _ := search(old.Partitions, int64(t.Info.Partitions))
-			l.env.Tasks.Go(func(ctx context.Context) {
-				// A shutdown waits for this write, because its own checkpoint lacks these partitions.
-				ctx, cancel := l.env.Meta.WithTimeout(context.WithoutCancel(ctx))
-				defer cancel()
-				l.saveEnds(ctx, slices.Values(old.Partitions[first:]), (*bounds.Checkpoint).Seen)
-			})
+		if old := previous[id]; old != nil {
+			l.closeReplaced(old, next[id])
 		}
 	}
+}
+
+// openTopic returns the Topic that replaces old, which may be nil. If it is still the same topic in Iggy, it keeps the
+// shared state of old, and offers its partitions to open.
+func (l *Logs) openTopic(id uuid.UUID, described *catalog.Topic, old *Topic, open openFunc) *Topic {
+	t := &Topic{Topic: described}
+	var existing []*Partition
+	if old != nil && old.At == t.At {
+		existing, t.stats = old.Partitions, old.stats
+	} else {
+		t.stats = &topicStats{Stats: l.env.poller.NewStats(t.At), kind: format.Of(&t.Info.Config), bases: base.NewListing()}
+	}
+	var tracked []*bounds.Tracker
+	for i := range described.Info.Partitions {
+		p := open(backend.Partition{Topic: id, Index: i}, find(existing, int64(i)), t.stats)
+		if p != nil {
+			p.setTopic(described)
+			t.Partitions = append(t.Partitions, p)
+			tracked = append(tracked, p.bounds)
+		}
+	}
+	t.stats.SetPartitions(tracked)
+	if described.New && existing == nil {
+		t.stats.AssumeEmpty()
+	}
+	return t
+}
+
+// closeReplaced closes the partitions of old that its replacement t does not have. t is nil if the topic was deleted.
+func (l *Logs) closeReplaced(old, t *Topic) {
+	gone := t == nil || t.At != old.At
+	if gone {
+		old.stats.SetPartitions(nil)
+	}
+	for _, p := range old.Partitions {
+		if gone || find(t.Partitions, int64(p.Index)) != p {
+			deleted := gone || p.ID.Index >= t.Info.Partitions
+			p.close(deleted)
+		}
+	}
+	if gone || t.Info.Partitions >= old.Info.Partitions {
+		return
+	}
+	// Save the ends of the removed partitions. If they are added again, those ends show that the offsets of consumer
+	// groups refer to other records.
+	first, _ := search(old.Partitions, int64(t.Info.Partitions))
+	l.env.Tasks.Go(func(ctx context.Context) {
+		// A shutdown waits for this write, because its own checkpoint lacks these partitions.
+		ctx, cancel := l.env.Meta.WithTimeout(context.WithoutCancel(ctx))
+		defer cancel()
+		l.saveEnds(ctx, slices.Values(old.Partitions[first:]), (*bounds.Checkpoint).Seen)
+	})
 }
 
 // Topics yields the topics as they are known, without a request.

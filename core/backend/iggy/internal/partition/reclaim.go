@@ -59,7 +59,8 @@ func (l *retentionLog) Evicted(ctx context.Context, before int64) {
 	}
 	next, err := p.format.OffsetAt(ctx, message.Position(before))
 	next = min(next, state.ReachedOffset())
-	live := next - from - (state.Count(from) - state.Count(next))
+	hidden := state.Count(from) - state.Count(next)
+	live := next - from - hidden
 	if err != nil || live <= 0 {
 		return
 	}

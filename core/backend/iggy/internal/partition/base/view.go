@@ -86,17 +86,18 @@ func (v *View) Each(ctx context.Context, from int64, visit func(Entry) bool) err
 // maxReadBytes.
 func (v *View) Read(ctx context.Context, req backend.Read) (out []byte, next int64, err error) {
 	out, next = req.Buf[:0], req.Offset
-	for polled, full := int64(0), false; next < v.cut && len(out) <= max(req.MaxBytes, 0)/2 && polled < maxReadBytes; {
-		until, i := v.cut, v.pageAt(v.state.NextVisible(next))
-		for enough := polled + int64(min(max(req.MaxBytes-len(out), 1), maxReadBytes)); i < len(v.Pages) && polled < enough; i++ {
-			polled += v.Pages[i].Bytes
-		}
-		if i < len(v.Pages) {
-			until = min(until, v.Pages[i].First)
-		}
+	var polledBytes int64
+	full := false
+	for next < v.cut && len(out) <= max(req.MaxBytes, 0)/2 && polledBytes < maxReadBytes {
+		room := min(max(req.MaxBytes-len(out), 1), maxReadBytes)
+		until, bytes := v.pagesFor(next, int64(room))
+		polledBytes += bytes
 		err = v.visible(ctx, next, until, false, func(e Entry) bool {
-			if full = len(out)+len(e.Bytes) > req.MaxBytes && (len(out) > 0 || !req.AtLeastOne); !full {
-				out, next = append(out, e.Bytes...), e.LastOffset()+1
+			needsOne := len(out) == 0 && req.AtLeastOne
+			full = len(out)+len(e.Bytes) > req.MaxBytes && !needsOne
+			if !full {
+				out = append(out, e.Bytes...)
+				next = e.LastOffset() + 1
 			}
 			return !full
 		})
@@ -106,6 +107,20 @@ func (v *View) Read(ctx context.Context, req backend.Read) (out []byte, next int
 		next = until
 	}
 	return out, next, err
+}
+
+// pagesFor chooses the pages that fill room bytes, beginning at the first visible offset from the given one on. It
+// returns the offset up to which they reach, and their size.
+func (v *View) pagesFor(offset, room int64) (until, bytes int64) {
+	i := v.pageAt(v.state.NextVisible(offset))
+	for i < len(v.Pages) && bytes < room {
+		bytes += v.Pages[i].Bytes
+		i++
+	}
+	if i == len(v.Pages) {
+		return v.cut, bytes
+	}
+	return min(v.cut, v.Pages[i].First), bytes
 }
 
 // times visits the offsets and timestamps of the visible records in the batches between two offsets, until visit

@@ -72,7 +72,7 @@ func (s *Store) Create(ctx context.Context, b rewrite.Base, estimate int64, thro
 	}
 	segment := min(max(estimate/usualSegments, minSegmentBytes), maxSegmentBytes)
 	err = s.Server.CreateTopic(ctx, at, driver.TopicSettings{Partitions: 1, Retention: driver.KeepAll, Durability: durability, SegmentSize: uint64(segment)}) // #nosec G115 -- positive
-	s.Listing.note(ctx, b.Name, true)
+	s.Listing.note(ctx, b.Name, true)                                                                                                                         // the topic may exist even after an error
 	return &Writer{store: s, at: at, throttle: throttle, space: diskguard.SpaceMeter{Server: s.Server}, segment: segment, trailer: trailer{Base: b}}, rejected(at, err)
 }
 
@@ -89,8 +89,12 @@ func (w *Writer) Add(ctx context.Context, e Entry) error {
 		e.ClearProducer()
 	}
 	p, size := &t.Pages[len(t.Pages)-1], int64(len(e.Bytes))
-	p.Next, p.MaxTime, p.Appended, p.Bytes = e.LastOffset()+1, max(p.MaxTime, e.MaxTimestamp), max(p.Appended, e.Appended), p.Bytes+size
-	t.Base.Bytes, t.Base.Records = t.Base.Bytes+size, t.Base.Records+int64(e.Count)
+	p.Next = e.LastOffset() + 1
+	p.MaxTime = max(p.MaxTime, e.MaxTimestamp)
+	p.Appended = max(p.Appended, e.Appended)
+	p.Bytes += size
+	t.Base.Bytes += size
+	t.Base.Records += int64(e.Count)
 	w.body = appendEntry(w.body, e)
 	if w.unsentBytes < requestBytes {
 		return nil
@@ -110,7 +114,9 @@ func (w *Writer) endPage() {
 func (w *Writer) queue(kind byte, body []byte) {
 	m := message.Message{Payload: seal(w.trailer.Base.Name, w.sealed, kind, body)}
 	m.Header.Id, m.Header.PayloadLength = message.RandomID(), uint32(len(m.Payload)) // #nosec G115 -- about the size of a batch
-	w.unsent, w.unsentBytes, w.sealed = append(w.unsent, m), w.unsentBytes+int64(len(m.Payload)), w.sealed+1
+	w.unsent = append(w.unsent, m)
+	w.unsentBytes += int64(len(m.Payload))
+	w.sealed++
 }
 
 // send sends the queued messages, unless the base has outgrown its segment size or the disk is too full.
@@ -201,8 +207,9 @@ func (s *Store) Salvage(ctx context.Context, damaged rewrite.Base) (rewrite.Base
 	w, err := s.Create(ctx, next, damaged.Bytes, compaction.NewThrottle(0))
 	for position := uint64(0); err == nil && position <= end.Current; position++ {
 		var polled driver.Polled
-		if polled, err = s.poll(ctx, at, iggcon.OffsetPollingStrategy(position), 1, false); stored.Failed(err) {
-			err = nil
+		polled, err = s.poll(ctx, at, iggcon.OffsetPollingStrategy(position), 1, false)
+		if stored.Failed(err) {
+			err = nil // an unreadable page is left out, and so is a corrupt one below
 		}
 		for _, m := range polled.Messages {
 			kind, body, _ := unseal(damaged.Name, int(position), m.Payload) // #nosec G115 -- a number of pages

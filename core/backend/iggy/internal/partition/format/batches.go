@@ -269,7 +269,8 @@ func (f *Batches) keepBefore(truncations int, response driver.Polled, until int6
 			response.Messages = response.Messages[:i]
 			break
 		}
-		last, end, bytes = before, before.After(&b), bytes+message.Size(&response.Messages[i])
+		last, end = before, before.After(&b)
+		bytes += message.Size(&response.Messages[i])
 	}
 	if len(response.Messages) == 0 { // the batches before until are unreadable for good
 		response.Release()

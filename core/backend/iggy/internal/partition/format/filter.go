@@ -43,10 +43,13 @@ type Filter struct {
 // Apply returns b without the removed records. If none is removed, that is b itself, and if all are, it is a batch
 // whose Bytes are nil. Any other result is valid only until the next call.
 func (f *Filter) Apply(ctx context.Context, b record.Batch) (record.Batch, error) {
-	if f.State.NextVisible(max(b.BaseOffset, f.From)) > min(b.LastOffset(), f.Until-1) {
+	keepsNone := f.State.NextVisible(max(b.BaseOffset, f.From)) > min(b.LastOffset(), f.Until-1)
+	if keepsNone {
 		return record.Batch{}, nil
 	}
-	if f.From <= b.BaseOffset && b.LastOffset() < f.Until && f.State.Count(b.BaseOffset) == f.State.Count(b.LastOffset()+1) {
+	inRange := f.From <= b.BaseOffset && b.LastOffset() < f.Until
+	keepsAll := inRange && f.State.Count(b.BaseOffset) == f.State.Count(b.LastOffset()+1) // no offset of b is hidden
+	if keepsAll {
 		return b, nil
 	}
 	if b.Codec() == record.None {

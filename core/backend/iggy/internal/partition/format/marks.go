@@ -58,7 +58,8 @@ func (k *marks) add(truncations int, list *[]message.Mark, limit int, m message.
 // key is above it. If target lies before the log, both are its head, and if it lies at or after the end, both are its
 // tail.
 func (k *marks) around(s bounds.Snapshot, keyOf key, target int64) (low, high message.Mark) {
-	switch low, high = s.Head, s.Tail; {
+	low, high = s.Head, s.Tail
+	switch {
 	case target < keyOf(low):
 		return low, low
 	case target >= keyOf(high):

@@ -44,14 +44,16 @@ type piece struct {
 func (f *Records) Build(ctx context.Context, messages []message.Message, want Want) (batches []batchcache.Batch, _ error) {
 	pieces := divide(messages, want)
 	storage.ReadEach(ctx, runtime.GOMAXPROCS(0), pieces, func(ctx context.Context, piece *piece) {
-		if f.build(piece, want); len(piece.batches) > 0 && piece.batches[0].Codec() != record.None {
+		f.build(piece, want)
+		if len(piece.batches) > 0 && piece.batches[0].Codec() != record.None {
 			backend.Waiting(ctx) // compression is slow enough for another goroutine to help
 		}
 	})
 	var all message.Batched
 	for _, piece := range pieces {
 		batches = append(batches, piece.batches...)
-		all.Records, all.Bytes = all.Records+piece.done.Records, all.Bytes+piece.done.Bytes
+		all.Records += piece.done.Records
+		all.Bytes += piece.done.Bytes
 	}
 	f.Sizes.SampleBatched(all)
 	return batches, nil

@@ -78,14 +78,15 @@ func (s *search) between(ctx context.Context, low, high message.Mark) (message.M
 		switch {
 		case err != nil:
 			return low, err
-		case !found:
+		case !found: // no batch lies between at and high
 			high.Position = at
 		case s.keyOf(after) <= s.target:
 			low = after
 		case s.keyOf(before) <= s.target:
 			return before, nil
-		default:
-			high, high.Position = before, at
+		default: // the wanted batch is earlier; no batch lies between at and this one, so its mark applies at both
+			high = before
+			high.Position = at
 		}
 	}
 	return low, nil
@@ -97,11 +98,15 @@ func (s *search) probe(ctx context.Context, from, until message.Position) (befor
 	var native int64
 	ctx, s.probed = driver.WithCause(ctx, driver.CauseSearch), nil
 	for count := message.Position(1); from < until; {
-		if h, ok := s.Hidden.Holes.First(func(h bounds.Hole) bool { return h.Accepted && h.Next > from }); ok && h.First <= from {
-			from, s.probed = h.Next, append(s.probed, h)
+		// Accepted holes are not polled: go around one that has been reached, and stop before the next.
+		hole, hasHole := s.Hidden.Holes.First(func(h bounds.Hole) bool { return h.Accepted && h.Next > from })
+		if hasHole && hole.First <= from {
+			from = hole.Next
+			s.probed = append(s.probed, hole)
 			continue
-		} else if ok {
-			count = min(count, h.First-from)
+		}
+		if hasHole {
+			count = min(count, hole.First-from)
 		}
 		polled, err := s.poll(ctx, iggcon.OffsetPollingStrategy(uint64(from)), uint32(min(count, until-from))) // #nosec G115 -- at most maxProbeCount
 		if (driver.UnreadableOrTooLarge(err) || stored.Failed(err)) && count > 1 {
@@ -113,7 +118,8 @@ func (s *search) probe(ctx context.Context, from, until message.Position) (befor
 			if err != nil {
 				return before, after, false, err
 			}
-			from, s.probed = h.Next, append(s.probed, h)
+			from = h.Next
+			s.probed = append(s.probed, h)
 			continue
 		}
 		later := stored.Between(polled.Messages, from, bounds.PastEnd)
@@ -127,7 +133,7 @@ func (s *search) probe(ctx context.Context, from, until message.Position) (befor
 			case !ok:
 				native++
 			case fences.IsLateWrite(m):
-			case expected.Position == message.PositionOf(m):
+			case expected.Position == message.PositionOf(m): // it counts
 				if b.Count > 0 { // an imported gap says nothing about the size of records
 					s.sample(message.Size(m), int64(b.LastOffsetDelta)+1)
 				}
@@ -141,7 +147,8 @@ func (s *search) probe(ctx context.Context, from, until message.Position) (befor
 		count = s.nextCount(from, later)
 		polled.Release()
 	}
-	s.native, s.passed = s.native+native, append(s.passed, s.probed...)
+	s.native += native
+	s.passed = append(s.passed, s.probed...)
 	return before, after, false, nil
 }
 
@@ -345,7 +352,8 @@ func (f *Batches) refreshTail(ctx context.Context, s bounds.Snapshot) (settled b
 		// No batch follows the tail that was loaded from the journal, but later ones may have expired before this
 		// gateway could see them. That is ruled out if the log's first message was written for the place of that tail.
 		// The server has then only skipped positions, as it does at a restart.
-		if now.Start > known.Position && (back.displaced.at != now.Start || back.displaced.expected != known) {
+		onlySkipped := back.displaced.at == now.Start && back.displaced.expected == known
+		if now.Start > known.Position && !onlySkipped {
 			unseen = true
 			f.Hidden.Holes.Put(bounds.Hole{First: known.Position, Next: now.Start, From: known.Offset, Accepted: true})
 			// Store the hole at once. When a batch follows the gap, nothing else shows where the gap begins.
@@ -375,7 +383,9 @@ func (f *Batches) refreshHead(ctx context.Context) error {
 	earlier.Position = s.Start
 	head, holes := s.First.Before, &f.Hidden.Holes
 	var err error
-	if _, inHole := holes.At(s.Start); inHole || s.First.After.Position != s.Start+1 || s.Tail.Position <= s.Start {
+	_, inHole := holes.At(s.Start)
+	firstShowsHead := !inHole && s.First.After.Position == s.Start+1 && s.Tail.Position > s.Start
+	if !firstShowsHead {
 		head, err = f.markAt(ctx, s.Start, earlier, s.Tail)
 	}
 	holes.Remove(func(h bounds.Hole) bool { return h.Next < s.Start })

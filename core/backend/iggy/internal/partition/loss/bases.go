@@ -89,12 +89,15 @@ func (b BaseFacts) diagnose(q *inquiry) Verdict {
 func (b BaseFacts) laterBases(q *inquiry, sound bool) []rewrite.Name {
 	// For a sound partition, a denied request counts as an empty list: a gateway that may not list bases has written
 	// none.
-	list, routine := Question{About: FreshBaseNames, Optional: sound}, sound && !b.StartsAfterHole
+	list := Question{About: FreshBaseNames, Optional: sound}
+	routine := sound && !b.StartsAfterHole
 	if routine { // every partition asks this once, so they share one list
 		list.About = CachedBaseNames
 	}
 	return slices.DeleteFunc(slices.Clone(q.ask(list).Names), func(name rewrite.Name) bool {
-		return name.Generation <= b.Base.Name.Generation || routine && name.Cut <= b.TailOffset
+		isLater := name.Generation > b.Base.Name.Generation
+		logHasItsRecords := routine && name.Cut <= b.TailOffset
+		return !isLater || logHasItsRecords
 	})
 }
 
