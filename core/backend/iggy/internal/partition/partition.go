@@ -71,7 +71,6 @@ func newPartition(env *shared, id backend.Partition, stats *topicStats) *Partiti
 		},
 		RaiseEpoch: func(ctx context.Context) error { return env.raiseEpoch(ctx, id, 0) },
 	}
-	p.loss.Init()
 	p.deferred.writing, p.mirror.busy = part.NewMutex(), part.NewMutex()
 	p.deferred.unchecked.Store(1) // an earlier leader may have deferred markers
 	p.log = &stored.Log{
@@ -102,6 +101,7 @@ func newPartition(env *shared, id backend.Partition, stats *topicStats) *Partiti
 		sparse: caps.SparseOffsets && !p.format.IsBatchFormat(), keepStart: p.keepStart, busy: part.NewMutex(),
 	}
 	p.loss.IggyLog, p.loss.Format, p.loss.Bases, p.loss.WarnOfDeletedSegments = p.log, p.format, p.bases, p.auditor.reportOverrun
+	p.loss.Init()
 	suspension := &recovery.Suspension{Partition: who, Bounds: b, FailedWrites: remedy.failedWrites, DiskGuard: env.Guard, Tasks: env.Tasks}
 	p.fencer = &fencer{
 		who: who, bounds: b, hidden: b.Hidden, log: p.log, loss: p.loss, suspension: suspension,

@@ -53,7 +53,7 @@ func (l *LossHandler) Accept(ctx context.Context, finding loss.Finding, principa
 		return l.acceptTruncation(ctx, finding, principal)
 	}
 	// All other causes concern the base or a hole. Take the lock under which that is examined.
-	lock := l.baseCheck.lock
+	lock := l.baseChecker.lock
 	if finding.Cause == loss.Hole {
 		lock = l.HolesLock
 	}
@@ -67,7 +67,7 @@ func (l *LossHandler) Accept(ctx context.Context, finding loss.Finding, principa
 	case loss.DamagedPage: // a base is stored in pages, and only some are unreadable
 		return finding, l.acceptDamagedPages(ctx, finding, principal)
 	default: // the base is unusable, or offsets are missing between it and the log
-		return finding, l.acceptRefusedBase(ctx, finding, principal)
+		return finding, l.baseChecker.acceptRefusedBase(ctx, finding, principal)
 	}
 }
 
@@ -207,42 +207,42 @@ func (l *LossHandler) acceptDamagedPages(ctx context.Context, finding loss.Findi
 	if err := l.ReplaceCompaction(ctx, finding.Compaction, withoutPages); err != nil {
 		return part.TranslateUnsent(err)
 	}
-	l.warnOfSkipping(finding, principal, zap.Skip())
+	warnOfSkipping(l.Partition.Log, finding, principal, zap.Skip())
 	return nil
 }
 
-// acceptRefusedBase accepts the loss for which CheckBase refuses the partition. The finding is outdated if the latest
+// acceptRefusedBase accepts the loss for which check refuses the partition. The finding is outdated if the latest
 // refusal is for other offsets, or if compaction has committed since.
-func (l *LossHandler) acceptRefusedBase(ctx context.Context, finding loss.Finding, principal string) error {
-	refusal := l.baseCheck.refusal.Load()
+func (c *baseChecker) acceptRefusedBase(ctx context.Context, finding loss.Finding, principal string) error {
+	refusal := c.refusal.Load()
 	sameOffsets := refusal != nil && refusal.Finding.Loss == finding.Loss
-	if !sameOffsets || l.Hidden.Compaction.Load() != finding.Compaction {
+	if !sameOffsets || c.hidden.Compaction.Load() != finding.Compaction {
 		return errFindingOutdated
 	}
-	defer l.baseCheck.expireRefusal()
-	return part.TranslateUnsent(l.acceptBase(ctx, finding, principal))
+	defer c.expireRefusal()
+	return part.TranslateUnsent(c.acceptBase(ctx, finding, principal))
 }
 
 // acceptBase replaces the partition's base with the one that the finding proposes. If the present base is unusable, it
 // prefers a new one, made of those records that can still be read.
-func (l *LossHandler) acceptBase(ctx context.Context, finding loss.Finding, principal string) error {
+func (c *baseChecker) acceptBase(ctx context.Context, finding loss.Finding, principal string) error {
 	present, next := finding.Compaction.Base(), finding.NextBase
 	if finding.Cause == loss.UnusableBase && present.Exists() {
-		salvaged, err := l.Bases.Salvage(ctx, present)
+		salvaged, err := c.bases.Salvage(ctx, present)
 		if err == nil {
 			next = salvaged
 		} else if !errors.Is(err, base.ErrUnusable) {
 			return err
 		}
 	}
-	if err := l.replaceBase(ctx, finding.Compaction, next); err != nil {
+	if err := c.replaceBase(ctx, finding.Compaction, next); err != nil {
 		return err
 	}
-	l.warnOfSkipping(finding, principal, zap.Int64("compacted_records_left", next.Records))
+	warnOfSkipping(c.partition.Log, finding, principal, zap.Int64("compacted_records_left", next.Records))
 	return nil
 }
 
-func (l *LossHandler) warnOfSkipping(finding loss.Finding, principal string, detail zap.Field) {
-	l.Partition.Log.Warn("consumers skip compacted records that are lost, because an operator has accepted that",
+func warnOfSkipping(log *zap.Logger, finding loss.Finding, principal string, detail zap.Field) {
+	log.Warn("consumers skip compacted records that are lost, because an operator has accepted that",
 		zap.Int64("first", finding.From), zap.Int64("last", finding.To-1), detail, zap.String("principal", principal))
 }

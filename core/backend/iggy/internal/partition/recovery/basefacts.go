@@ -18,30 +18,30 @@ import (
 // whose head is at offset 100 or below. With the head at 120, twenty offsets are missing, unless they were deleted on
 // purpose.
 
-// baseKnownSound reports whether the facts in memory already show that the base is fine, so that no request is needed.
-func (l *LossHandler) baseKnownSound() bool {
-	snapshot := l.Bounds.Snapshot()
-	if l.baseRefused() || !snapshot.KnowsHead() {
+// knownSound reports whether the facts in memory already show that the base is fine, so that no request is needed.
+func (c *baseChecker) knownSound() bool {
+	snapshot := c.bounds.Snapshot()
+	if c.refused() || !snapshot.KnowsHead() {
 		return false
 	}
-	facts, _ := l.baseFactsInMemory(snapshot)
+	facts, _ := c.factsInMemory(snapshot)
 	// Iggy may hold a base whose entry the journal has lost. So memory is not enough until the bases were listed once.
 	if !facts.BasesListed || !facts.NoOffsetsMissing() {
 		return false
 	}
-	return !facts.Base.Exists() || l.Bases.IsOpen(facts.Base.Name)
+	return !facts.Base.Exists() || c.bases.IsOpen(facts.Base.Name)
 }
 
-func (l *LossHandler) baseRefused() bool { return l.baseCheck.refusal.Load() != nil }
+func (c *baseChecker) refused() bool { return c.refusal.Load() != nil }
 
-// baseFactsInMemory returns the facts that need no request, and the compaction state that they are from.
+// factsInMemory returns the facts that need no request, and the compaction state that they are from.
 //
 // Compaction first commits a new base, and then deletes the segments that it replaces. So the caller takes the snapshot
 // first, and the compaction state is read afterwards. In the other order, an old base and a new head would look like a loss.
-func (l *LossHandler) baseFactsInMemory(snapshot bounds.Snapshot) (loss.BaseFacts, *cleaner.State) {
-	compaction := l.Hidden.Compaction.Load()
-	trimmedStart := l.Hidden.TrimmedStart.Load() // the log start offset that DeleteRecords or retention has set
-	topic := l.Partition.Topic()
+func (c *baseChecker) factsInMemory(snapshot bounds.Snapshot) (loss.BaseFacts, *cleaner.State) {
+	compaction := c.hidden.Compaction.Load()
+	trimmedStart := c.hidden.TrimmedStart.Load() // the log start offset that DeleteRecords or retention has set
+	topic := c.partition.Topic()
 	visibleStart := compaction.LogStart(trimmedStart, snapshot.Head.Offset)
 	deletedOnPurposeBefore := max(trimmedStart, compaction.Start())
 	endSeenByCompaction := compaction.ReachedOffset()
@@ -54,37 +54,37 @@ func (l *LossHandler) baseFactsInMemory(snapshot bounds.Snapshot) (loss.BaseFact
 		VisibleStart:       visibleStart,
 		DeletedBefore:      deletedOnPurposeBefore,
 		CompactionReached:  endSeenByCompaction,
-		BasesListed:        l.baseCheck.basesListed.Load(),
-		NoBaseNeededBefore: l.baseCheck.noBaseNeededBefore.Load(),
-		CanPad:             l.canPad(),
+		BasesListed:        c.basesListed.Load(),
+		NoBaseNeededBefore: c.noBaseNeededBefore.Load(),
+		CanPad:             canPad(c.format),
 		IggyMayDelete:      iggyHasRetentionLimit,
 	}, compaction
 }
 
-// gatherBaseFacts is like baseFactsInMemory, but polls the log if necessary, and tries to open the base. A refused
+// gatherFacts is like factsInMemory, but polls the log if necessary, and tries to open the base. A refused
 // partition is always polled, because its records may be back.
-func (l *LossHandler) gatherBaseFacts(ctx context.Context) (loss.BaseFacts, *cleaner.State, error) {
-	snapshot := l.Bounds.Snapshot()
+func (c *baseChecker) gatherFacts(ctx context.Context) (loss.BaseFacts, *cleaner.State, error) {
+	snapshot := c.bounds.Snapshot()
 	headAndTailKnown := snapshot.KnowsHead() && snapshot.OffsetsKnown()
-	if !headAndTailKnown || l.baseRefused() {
-		if err := l.pollHead(ctx); err != nil {
+	if !headAndTailKnown || c.refused() {
+		if err := c.pollHead(ctx); err != nil {
 			return loss.BaseFacts{}, nil, err
 		}
 	}
-	facts, compaction := l.baseFactsInMemory(l.Bounds.Snapshot())
-	facts.StartsAfterHole = l.hasAcceptedHoleBefore(facts.Positions.Start)
+	facts, compaction := c.factsInMemory(c.bounds.Snapshot())
+	facts.StartsAfterHole = c.hasAcceptedHoleBefore(facts.Positions.Start)
 	if !facts.Base.Exists() {
 		return facts, compaction, nil
 	}
 	if facts.StartsAfterHole {
 		// The head in memory can still have the offset from before the hole, which would hide that offsets are missing.
-		offsetAfterHole, err := l.Format.OffsetAt(ctx, facts.Positions.Start)
+		offsetAfterHole, err := c.format.OffsetAt(ctx, facts.Positions.Start)
 		if err != nil {
 			return facts, compaction, err
 		}
 		facts.HeadOffset = max(facts.HeadOffset, offsetAfterHole)
 	}
-	_, err := l.Bases.View(ctx, compaction) // opens the base
+	_, err := c.bases.View(ctx, compaction) // opens the base
 	if errors.Is(err, base.ErrUnusable) {
 		facts.UnusableErr = err
 		return facts, compaction, nil
@@ -96,25 +96,16 @@ func (l *LossHandler) gatherBaseFacts(ctx context.Context) (loss.BaseFacts, *cle
 //
 // Say that the gateway last knew the log to end at position 100, and finds it starting at 120. It then notes the positions
 // between as a hole, and accepts that hole by itself, without an operator.
-func (l *LossHandler) hasAcceptedHoleBefore(logStart message.Position) bool {
-	_, found := l.Hidden.Holes.First(func(hole bounds.Hole) bool { return hole.Accepted && hole.First < logStart })
+func (c *baseChecker) hasAcceptedHoleBefore(logStart message.Position) bool {
+	_, found := c.hidden.Holes.First(func(hole bounds.Hole) bool { return hole.Accepted && hole.First < logStart })
 	return found
 }
 
-// pollHead is PollBounds for a caller that needs only the head. It ignores the error of a hole that hides only the tail.
-func (l *LossHandler) pollHead(ctx context.Context) error {
-	err := l.PollBounds(ctx)
-	if stored.IsHoleError(err) && l.Bounds.Snapshot().KnowsHead() {
+// pollHead is pollBounds for a caller that needs only the head. It ignores the error of a hole that hides only the tail.
+func (c *baseChecker) pollHead(ctx context.Context) error {
+	err := c.pollBounds(ctx)
+	if stored.IsHoleError(err) && c.bounds.Snapshot().KnowsHead() {
 		return nil
 	}
 	return err
-}
-
-// PollBounds asks the server where the log starts and ends, and finds the Kafka offsets of those positions. Either step
-// can discover a truncation.
-func (l *LossHandler) PollBounds(ctx context.Context) error {
-	if _, err := l.IggyLog.PollStartAndEnd(ctx); err != nil {
-		return err
-	}
-	return l.Format.Refresh(ctx)
 }

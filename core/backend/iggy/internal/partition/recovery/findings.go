@@ -22,7 +22,7 @@ func (l *LossHandler) KnownLoss() loss.Finding {
 		lostOffsets := backend.Loss{From: refusal.Finding.From, To: refusal.Finding.To}
 		return loss.Finding{Cause: loss.Truncated, Loss: lostOffsets, Refused: true}
 	}
-	if refusal := l.baseCheck.refusal.Load(); refusal != nil {
+	if refusal := l.baseChecker.refusal.Load(); refusal != nil {
 		return refusal.Finding
 	}
 	if unaccepted := l.Hidden.Holes.Pending(); len(unaccepted) > 0 {

@@ -29,7 +29,7 @@ import (
 // the truncation and stored it afterwards, it would bring the lost offsets back. So such code holds truncationLock,
 // CheckpointLock or the lock under which Txns saves the transaction index, and a truncation holds all three.
 //
-// Locks are taken in this order: HolesLock or baseCheck.lock, recreationLock, truncationLock, the lock of Txns,
+// Locks are taken in this order: HolesLock or baseChecker.lock, recreationLock, truncationLock, the lock of Txns,
 // CheckpointLock.
 type LossHandler struct {
 	Partition        *part.Identity
@@ -58,7 +58,9 @@ type LossHandler struct {
 	HolesLock      part.Mutex   // held while holes are measured or accepted
 	recreationLock iolock.Mutex // held while a recreation of the partition is handled
 	truncationLock iolock.Mutex // held during a truncation, and by BetweenTruncations
-	baseCheck      baseCheck
+
+	diagnoser   diagnoser
+	baseChecker baseChecker
 }
 
 // LossBounds is what a LossHandler needs of a bounds.Tracker.
@@ -80,12 +82,34 @@ type LossBounds interface {
 	Rewind(end message.Position)                             // keeps checkpoints from storing the end from before the loss
 }
 
-// Init must be called before any other method.
+// Init must be called after the exported fields are set, and before any other method.
 func (l *LossHandler) Init() {
 	l.HolesLock = part.NewMutex()
-	l.baseCheck.lock = part.NewMutex()
-	l.baseCheck.openedAt = time.Now()
+	l.diagnoser = diagnoser{log: l.IggyLog, bases: l.Bases, openedAt: time.Now()}
+	l.baseChecker = baseChecker{
+		partition: l.Partition, bounds: l.Bounds, hidden: l.Hidden, txns: l.Txns, format: l.Format, bases: l.Bases,
+		diagnoser: l.diagnoser, acceptTruncation: l.AcceptTruncation,
+		dropCachedRecords: l.DropCachedRecords, replaceCompaction: l.ReplaceCompaction,
+		warnOfDeletedSegments: l.WarnOfDeletedSegments, pollBounds: l.PollBounds, pad: l.pad,
+		lock: part.NewMutex(),
+	}
 	l.restoreIncarnation()
+}
+
+// CheckBase returns nil if the partition needs no base, or if its base fits its log, if necessary after a repair.
+// Otherwise it returns a loss.Refusal, or the error of a request. It usually sends none.
+func (l *LossHandler) CheckBase(ctx context.Context) error { return l.baseChecker.check(ctx) }
+
+// RecheckBase keeps the next CheckBase from relying on an earlier result.
+func (l *LossHandler) RecheckBase(ctx context.Context) { l.baseChecker.recheck(ctx) }
+
+// PollBounds asks the server where the log starts and ends, and finds the Kafka offsets of those positions. Either step
+// can discover a truncation.
+func (l *LossHandler) PollBounds(ctx context.Context) error {
+	if _, err := l.IggyLog.PollStartAndEnd(ctx); err != nil {
+		return err
+	}
+	return l.Format.Refresh(ctx)
 }
 
 // BetweenTruncations calls do after any truncation in progress, and before the next. do must not poll, because a poll

@@ -6,6 +6,7 @@ import (
 	"math"
 
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/format"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/loss"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/part"
 	"github.com/iggykafka/gateway/core/backend/iggy/message"
@@ -34,14 +35,14 @@ func isPadding(m *message.Message) bool {
 }
 
 // canPad is false in the batch format, which needs no padding because its messages hold their offsets.
-func (l *LossHandler) canPad() bool { return !l.Format.IsBatchFormat() }
+func canPad(f format.Format) bool { return !f.IsBatchFormat() }
 
 // paddingTarget returns the position up to which a truncated log is padded when its loss is accepted, or 0 for no padding.
 func (l *LossHandler) paddingTarget(ctx context.Context, finding loss.Finding) (message.Position, error) {
-	if finding.Cause != loss.Truncated || !l.canPad() {
+	if finding.Cause != loss.Truncated || !canPad(l.Format) {
 		return 0, nil
 	}
-	verdict, err := l.diagnose(ctx, finding.Shortfall)
+	verdict, err := l.diagnoser.diagnose(ctx, finding.Shortfall)
 	return verdict.PadTo, err
 }
 
@@ -102,12 +103,12 @@ func (l *LossHandler) pad(ctx context.Context, shortfall loss.Shortfall, target 
 
 // padEmptyLog appends one message of padding to an empty log. It then polls where the log starts, because the
 // server may have skipped positions before that message.
-func (l *LossHandler) padEmptyLog(ctx context.Context, logEnd message.Position) error {
+func (c *baseChecker) padEmptyLog(ctx context.Context, logEnd message.Position) error {
 	nothingLost := loss.Shortfall{FirstLost: logEnd, LogEnd: logEnd}
-	if _, err := l.pad(ctx, nothingLost, logEnd); err != nil {
+	if _, err := c.pad(ctx, nothingLost, logEnd); err != nil {
 		return err
 	}
-	return l.pollHead(ctx)
+	return c.pollHead(ctx)
 }
 
 func encodePadding(ctx context.Context, wireFormat driver.Layout) (message.Message, error) {

@@ -20,7 +20,7 @@ import (
 // Examine handles a response that may show a truncated log. If it does, Examine refuses the partition and returns a
 // loss.Refusal, unless iggy.accept_truncation is set. If many responses show the same loss, it acts only once.
 func (l *LossHandler) Examine(ctx context.Context, response loss.Facts) error {
-	verdict, err := l.diagnose(ctx, response)
+	verdict, err := l.diagnoser.diagnose(ctx, response)
 	switch {
 	case err != nil || verdict.Step == loss.NothingLost:
 		return err
