@@ -173,7 +173,8 @@ func (a *auditor) keepExpiredStart(ctx context.Context) error {
 	if limit < 0 || !clock.Confirm(ctx) || a.env.Now().UnixMilli()-clock.LocalMs(s.First.Appended) <= limit {
 		return nil
 	}
-	return a.keepStart(ctx, a.bounds.VisibleAt(s).Start, s.TruncationCount) // this start is lower than the head if there is a base
+	// Store the visible start, which is lower than the head if there is a base.
+	return a.keepStart(ctx, a.bounds.VisibleAt(s).Start, s.TruncationCount)
 }
 
 // save stores the audit without waiting for the next checkpoint.

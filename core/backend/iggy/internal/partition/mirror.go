@@ -181,7 +181,7 @@ func (l *Logs) Settle(ctx context.Context, ids []backend.Partition, mirrored boo
 		workers.Go(func() error {
 			p, err := l.Get(ctx, id)
 			if _, refused := errors.AsType[loss.Refusal](err); refused {
-				if p = l.find(id); p != nil && p.mirror.pending.Load() == nil { // a refused partition may still have completed its transition
+				if p = l.find(id); p != nil && p.mirror.pending.Load() == nil { // the refusal holds up no transition
 					err = nil
 				}
 			}

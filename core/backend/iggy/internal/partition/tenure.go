@@ -15,6 +15,9 @@ import (
 
 // tenure is the period in which this gateway leads a partition. The partition reaches Iggy and the journal only
 // through its tenure, and runs its goroutines within it. A tenure is stopped in three steps: refuse, end and await.
+//
+// Invariant: once the tenure has ended, the partition starts no write and gets no response. To the partition, that
+// looks the same as the end of the gateway's lease. So the next leader's fence covers the sends that were still in
 // flight.
 type tenure struct {
 	lease  fence.Lease // the gateway's

@@ -19,6 +19,9 @@ import (
 //
 // The CRC covers the base's name, the message's position (8 bytes) and the payload up to the CRC. Iggy reuses the IDs
 // of topics, so a message of another base could turn up here. With the name in the CRC, it is recognized.
+//
+// The body of a page is a sequence of record batches without a producer, each preceded by its append time (8 bytes).
+// The body of the trailer is JSON. Integers are big-endian, and times are in ms since the epoch.
 const (
 	magic       = "KGB"
 	version     = 1

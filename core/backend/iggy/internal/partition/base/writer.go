@@ -72,7 +72,8 @@ func (s *Store) Create(ctx context.Context, b rewrite.Base, estimate int64, thro
 	}
 	segment := min(max(estimate/usualSegments, minSegmentBytes), maxSegmentBytes)
 	err = s.Server.CreateTopic(ctx, at, driver.TopicSettings{Partitions: 1, Retention: driver.KeepAll, Durability: durability, SegmentSize: uint64(segment)}) // #nosec G115 -- positive
-	s.Listing.note(ctx, b.Name, true)                                                                                                                         // the topic may exist even after an error
+	// The topic may exist even after an error.
+	s.Listing.note(ctx, b.Name, true)
 	return &Writer{store: s, at: at, throttle: throttle, space: diskguard.SpaceMeter{Server: s.Server}, segment: segment, trailer: trailer{Base: b}}, rejected(at, err)
 }
 

@@ -23,6 +23,11 @@ import (
 // counts (see Batches) carries the marks before and after it. So a search "probes" one message between two known
 // marks, and narrows the range to one side of it. The file also finds the offsets at the start and the end of the log
 // (Refresh).
+//
+// A search goes around holes (see bounds.Holes). If its target lies in a hole, it ends before that hole. The
+// unreadable messages may be batches, so the log end offset is unknown while a hole follows the last readable batch.
+// Once such messages are given up, or have expired, the log continues above any offset that they can have held. That
+// is the only kind of gap that this format creates.
 
 const (
 	// interpolationSlack is how many more probes than a bisection a search may take. Interpolation needs about three

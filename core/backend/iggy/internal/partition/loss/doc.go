@@ -12,4 +12,34 @@
 //     is passed to recovery.LossHandler.Accept with the name of whoever gives them up.
 //
 // Errors, previews, metrics and doctor only present findings, and decide nothing themselves.
+//
+// # Invariants
+//
+//  1. An offset that a client has seen never gets another record, and no consumer passes a missing
+//     record, before that loss is accepted. The journal keeps a truncation for later leaders, however long
+//     the log grows again.
+//  2. Only recovery.LossHandler.Accept and the functions in its file give records up. They do so for one
+//     finding, and only while it is current. Consent is an argument, so no read can use it.
+//  3. iggy.accept_truncation accepts only the loss of a log's end: [Truncated] and [TruncatedAfterBase].
+//  4. An unknown fact is not a sound one. If a question gets no answer, the caller gets that error.
+//
+// # Facts
+//
+//	Facts             Gathered                                  Can find
+//	[Poll]            from a response that looks unfamiliar     Truncated
+//	[ReusedPosition]  from a send that got a used position      Truncated
+//	[Recreation]      from the driver's error                   Truncated
+//	[Shortfall]       before a truncation is accepted           the padding that limits it
+//	[BaseFacts]       before a rewritten partition is used      UnusableBase, DeletedBeforeCopy, TruncatedAfterBase
+//	[Journal]         by doctor, which has no partition         Truncated, UnusableBase
+//
+// A [Hole] and a [DamagedPage] need no diagnosis, because a reader has failed at exactly those records.
+// They stop only the consumers that reach them.
+//
+// testdata has the verdicts for each kind of facts. Package rewrite explains bases and their faults.
+//
+// # Why not gather everything first?
+//
+// That would need no questions. But most facts take a request, and matter only after a rare fault. Every poll and
+// every use of a partition passes through these rules, so a sound partition must not pay for those requests.
 package loss

@@ -35,10 +35,9 @@ type Shared struct {
 	part.Config
 	// all is the cache of all partitions, of which each Reader has its share in Deps.Cache.
 	all *batchcache.Cache
-	// prefetches limits the number of loads that run ahead of readers, and searches the memory of lookups by
-	// timestamp.
+	// prefetches limits the number of loads that run ahead of readers. Those also reserve their bytes in the cache.
 	prefetches *semaphore.Weighted
-	searches   *timesearch.Memory
+	searches   *timesearch.Memory // limits the memory of lookups by timestamp
 }
 
 // NewShared returns the shared state of readers.

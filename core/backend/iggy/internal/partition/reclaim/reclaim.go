@@ -2,8 +2,7 @@
 //
 // A request to Iggy names only a number of segments. If it arrived late, after another deletion, it would delete
 // segments that are still needed. But Iggy keeps the segments that a stored consumer offset has not passed. So before
-// each deletion, the gateway stores such an offset, the "pin", just before
-// the first message that has to stay.
+// each deletion, the gateway stores such an offset, the "pin", just before the first message that has to stay.
 //
 // This package does the I/O. The rules and the invariants are in package logstart, with logstart.Pin.
 package reclaim

@@ -64,6 +64,9 @@ type Loss interface {
 }
 
 // Log polls a partition's log as Iggy stores it, including the positions that are hidden from readers.
+//
+// Invariant: every response, except to Peek, updates the bounds before the caller gets it. If a response shows a
+// shorter log than is known to exist, or other messages, Loss examines it, and its end is not recorded.
 type Log struct {
 	Partition  *part.Identity
 	Server     driver.Storage

@@ -60,8 +60,7 @@ func (s *Scanner) Fetch(ctx context.Context, at, until message.Position, count i
 		if n <= 0 {
 			break
 		}
-		// The server rejects any poll that includes a salvaged message. So stop before that message, or return its
-		// copy.
+		// The server rejects any poll that includes a salvaged message. So stop before it, or return its copy.
 		if salvaged, ok := s.Hidden.Gaps.FirstSalvaged(gaps.Range{First: at, Next: at + message.Position(n)}); ok {
 			n = int64(message.PositionOf(&salvaged) - at)
 			if n == 0 {
