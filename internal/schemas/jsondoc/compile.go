@@ -7,10 +7,12 @@ import (
 	"github.com/santhosh-tekuri/jsonschema/v6"
 )
 
-// The memory in bytes of a pattern that backtracks, and of each byte of its text.
+// A backtracking pattern is estimated to take backtrackingBytes, plus backtrackingBytesPerByte for each byte of its
+// text.
 const backtrackingBytes, backtrackingBytesPerByte = 4 << 10, 128
 
-// Compile compiles the schema at a URL. configure sets the options of a compiler.
+// Compile compiles the first instance of the schema at a URL, and estimates its memory. It fails if the estimate
+// exceeds the limit of documents. configure sets the options of the compiler, for this instance and for each later one.
 func Compile(url string, documents *Documents, configure func(*jsonschema.Compiler)) (*Schema, error) {
 	source := &source{url: url, documents: documents, configure: configure, patterns: map[string]jsonschema.Regexp{}}
 	first, err := source.compile()
@@ -21,7 +23,9 @@ func Compile(url string, documents *Documents, configure func(*jsonschema.Compil
 	if err != nil {
 		return nil, err
 	}
-	size.perCopy = max(size.perCopy, first.subschemas*subschemaBytes) // the metaschemas are not loaded
+	// The library's built-in metaschemas do not pass through documents, so the size lacks those that the schema refers
+	// to.
+	size.perCopy = max(size.perCopy, first.subschemas*subschemaBytes)
 	s := &Schema{
 		Unsupported: map[string]error{},
 		Size:        size.shared + size.perCopy,
@@ -33,7 +37,7 @@ func Compile(url string, documents *Documents, configure func(*jsonschema.Compil
 			s.Unsupported[text] = pattern.err
 		case backtrackingPattern:
 			s.backtracks = true
-			delete(source.patterns, text) // it belongs to the first copy
+			delete(source.patterns, text) // it uses the budget of the first instance, so others cannot share it
 		}
 	}
 	source.measured = true
@@ -41,18 +45,24 @@ func Compile(url string, documents *Documents, configure func(*jsonschema.Compil
 	return s, nil
 }
 
-// source compiles the copies of a schema. It changes only until the first copy has been measured.
+// source has what is needed to compile more instances of one schema.
+//
+// While Compile builds the first instance, source collects the schema's patterns and charges their memory to documents.
+// Compile then sets measured. From then on source is read-only, so spares can be compiled concurrently without a lock.
 type source struct {
 	url       string
 	documents *Documents
 	configure func(*jsonschema.Compiler)
 
 	measured bool
-	// patterns has those that the copies share, by their text.
+	// patterns has the compiled patterns that all instances share, by their text.
 	patterns map[string]jsonschema.Regexp
+	// tooLarge is set if a pattern has taken the schema beyond its memory limit. Compile returns it in place of the
+	// library's error.
 	tooLarge error
 }
 
+// compile returns a new instance, in which every subschema charges the instance's budget.
 func (s *source) compile() (_ *instance, err error) {
 	in, compiler := new(instance), jsonschema.NewCompiler()
 	own := map[string]jsonschema.Regexp{}
@@ -63,7 +73,9 @@ func (s *source) compile() (_ *instance, err error) {
 			return known, nil
 		}
 		pattern, err := s.pattern(in, text)
-		if err == nil && in.schema == nil { // those that come later are from documents
+		// Once the schema is compiled, the library calls this only to check a value with the format "regex". Such
+		// patterns come from the validated documents, so they must not accumulate in own.
+		if err == nil && in.schema == nil {
 			own[text] = pattern
 		}
 		return pattern, err
@@ -83,7 +95,8 @@ func (s *source) compile() (_ *instance, err error) {
 	return in, nil
 }
 
-// pattern compiles a pattern for a copy, unless all copies share it.
+// pattern returns the shared pattern with this text, or else compiles it for the instance. While the first instance is
+// being compiled, it also records the pattern and charges its memory.
 func (s *source) pattern(in *instance, text string) (jsonschema.Regexp, error) {
 	if shared, ok := s.patterns[text]; ok || s.tooLarge != nil {
 		return shared, s.tooLarge

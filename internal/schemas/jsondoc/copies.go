@@ -12,15 +12,16 @@ import (
 )
 
 const (
-	// maxSpareBytes limits the copies of all schemas together, apart from the first copy of each.
+	// maxSpareBytes limits the memory of the spares of all schemas together.
 	maxSpareBytes = 64 << 20
-	// maxCopies limits those of one schema, however small it is.
+	// maxCopies limits the instances of one schema, however small it is.
 	maxCopies = 256
-	// spareLifetime lets the memory pass to other schemas. A schema that is still busy compiles a new copy.
+	// spareLifetime is how long a spare is kept before its memory is freed for other schemas. A schema that is still
+	// busy then compiles a new spare.
 	spareLifetime = time.Minute
 )
 
-// spareMemory is the memory of one copy beyond the first of its schema.
+// spareMemory is the memory that is reserved for one spare.
 type spareMemory = workmem.Claim[weak.Pointer[copies]]
 
 func newSpares() *workmem.Pool[weak.Pointer[copies]] {
@@ -30,22 +31,25 @@ func newSpares() *workmem.Pool[weak.Pointer[copies]] {
 // processSpares is shared by all schemas, so that the bound does not depend on their number.
 var processSpares = newSpares()
 
-// copies lends the compiled copies of one schema. The first always exists, so a validation waits only
-// for others of the same schema, and those wait for nothing.
+// copies is the pool of instances of one schema.
+//
+// If all instances are in use, a validation compiles a spare. If there is no memory for one, it waits for an instance
+// to be returned. That cannot deadlock: the first instance always exists, and a validation that holds an instance waits
+// for nothing.
 type copies struct {
 	compile func() (*instance, error)
-	size    int // of each, in bytes
+	size    int // of each instance, in bytes
 	spares  *workmem.Pool[weak.Pointer[copies]]
 
-	// available has a token for each idle copy that nobody has claimed.
+	// available has a token for each idle instance that nobody has claimed.
 	available chan struct{}
 	mu        sync.Mutex
-	// idle is a stack, because the copy that was used last is still in the CPU's cache.
+	// idle is a stack, because the instance that was used last is still in the CPU's cache.
 	idle       []*instance
-	spareCount int // the copies beyond the first, idle or not
+	spareCount int // idle or in use
 }
 
-// take returns a copy, which the caller must give to put.
+// take returns an instance, which the caller must give back with put.
 func (c *copies) take(ctx context.Context) (*instance, error) {
 	select {
 	case <-c.available:
@@ -70,7 +74,7 @@ func (c *copies) put(in *instance) {
 	c.available <- struct{}{}
 }
 
-// pop returns an idle copy to a caller who has taken a token.
+// pop returns an idle instance to a caller who has taken a token.
 func (c *copies) pop() *instance {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -80,7 +84,8 @@ func (c *copies) pop() *instance {
 	return in
 }
 
-// add compiles a copy whose memory is reserved. Its timer does not keep a schema that has left the cache.
+// add compiles a spare whose memory is reserved, and starts the timer that shrinks the pool again. The timer has only a
+// weak pointer to the pool, so that it does not keep an unused schema in memory.
 func (c *copies) add(memory *spareMemory) (*instance, error) {
 	in, err := c.compile()
 	if err != nil {
@@ -91,7 +96,7 @@ func (c *copies) add(memory *spareMemory) (*instance, error) {
 	time.AfterFunc(spareLifetime, func() {
 		if c := memory.Key().Value(); c != nil {
 			<-c.available
-			c.pop() // the copies are all alike
+			c.pop() // all instances are alike, so it does not matter which one is dropped
 			c.forgetSpare()
 		}
 		memory.Release()
@@ -99,13 +104,16 @@ func (c *copies) add(memory *spareMemory) (*instance, error) {
 	return in, nil
 }
 
-// reserve returns the memory for another copy, or nil. A schema must leave as much memory as it then
-// holds, so that lighter schemas still get theirs.
+// reserve returns the memory for another spare, or nil if the schema may not have one.
+//
+// A schema must leave as much memory free as its spares then hold, so that it cannot starve other schemas. For example,
+// a schema of 10 MiB that is alone gets three spares out of 64 MiB: they hold 30 MiB, and leave 34.
 func (c *copies) reserve() *spareMemory {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	memory, size := c.spares.Claim(), int64(c.size)
-	// The pool leaves as much as the earlier copies hold. Asking for twice the size does that for this one.
+	// TryGrow leaves as much free as the schema's earlier spares hold. To leave the size of the new spare free too, ask
+	// for twice that size, and give half of it back.
 	if c.spareCount+1 >= maxCopies || !memory.TryGrow(weak.Make(c), 2*size) {
 		return nil
 	}

@@ -12,13 +12,16 @@ import (
 
 // The memory of the parts of a schema in bytes, apart from their text.
 const (
+	// objectBytes is for a parsed JSON object, memberBytes for any JSON value, and subschemaBytes for a compiled
+	// subschema.
 	objectBytes    = 300
 	memberBytes    = 64
 	subschemaBytes = 1100
 )
 
-// Documents loads the documents of one schema, and refuses them before they are compiled if that would
-// take too much memory. It gives all copies of the schema the same documents, even if their files change.
+// Documents loads the JSON documents that make up one schema: its root, and those that it refers to. It estimates their
+// memory, and refuses them before they are compiled if that would take too much. It also keeps them, so that all
+// instances of the schema are compiled from the same documents, even if their files change.
 type Documents struct {
 	next  jsonschema.URLLoader
 	limit int
@@ -30,9 +33,9 @@ type Documents struct {
 
 // footprint is an estimate of a schema's memory in bytes.
 type footprint struct {
-	shared    int // by all copies
-	perCopy   int
-	compiling int // in addition, until a copy is ready
+	shared    int // needed once, for all instances
+	perCopy   int // needed for each instance
+	compiling int // needed in addition, while an instance is being compiled
 }
 
 // NewDocuments returns a loader for a schema that may take limit bytes to compile.
@@ -60,7 +63,8 @@ func (d *Documents) Load(location string) (any, error) {
 	return doc, nil
 }
 
-// charge adds memory that the documents do not show, and returns the sum so far.
+// charge adds memory that cannot be estimated from the documents alone, such as that of compiled patterns. It returns
+// the new total, and an error if that exceeds the limit.
 func (d *Documents) charge(more footprint) (footprint, error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -77,8 +81,9 @@ func (d *Documents) checkSize() error {
 	return nil
 }
 
-// add counts a value whose location has path bytes. The library keeps the location of each subschema
-// in several forms, so a name counts again for everything inside it.
+// add adds the memory of a JSON value and of all that it contains. path is the length of the value's location, such as
+// that of "file#/properties/name". The library keeps the location of each subschema in several forms, so a long name
+// costs memory again for every subschema inside it.
 func (f *footprint) add(value any, path int) {
 	f.shared += memberBytes
 	f.compiling += path
@@ -87,10 +92,11 @@ func (f *footprint) add(value any, path int) {
 		f.shared += len(value)
 		f.perCopy += 16 // as in the list of required properties
 	case json.Number:
-		digits, _ := strconv.ParseInt(exponentOf(value), 10, 24) // the nearest value will do
+		// The library expands a number, so 1e900 takes 900 digits. On overflow, ParseInt returns its largest value.
+		digits, _ := strconv.ParseInt(exponentOf(value), 10, 24)
 		f.shared += len(value)
 		f.perCopy += memberBytes + len(value) + int(digits)
-	case bool:
+	case bool: // true and false can be schemas
 		f.perCopy += subschemaBytes + 2*path
 	case []any:
 		for _, item := range value {

@@ -9,17 +9,18 @@ import (
 	"github.com/santhosh-tekuri/jsonschema/v6/kind"
 )
 
-// ValidateExceptFormats is Validate, but a value that only violates its format is no error. Serializers
-// write such values, as .NET does with a date-time that has no zone.
+// ValidateExceptFormats is like Validate, but accepts a value whose only fault is its "format". Serializers write such
+// values, as .NET does with a date-time that has no zone.
 //
-// It still checks the formats, and then discards their violations. If it ignored them, every string
-// would match both branches of a oneOf of a date and a date-time, and so be rejected.
+// It still checks the formats, and discards their violations afterwards. It cannot simply ignore formats: every string
+// would then match both branches of a oneOf of a date and a date-time, and so be rejected.
 func (s *Schema) ValidateExceptFormats(ctx context.Context, doc any) error {
 	err := s.Validate(ctx, doc)
 	if _, violated := errors.AsType[*jsonschema.ValidationError](err); !violated {
 		return err
 	}
-	// The library leaves a schema at a wrong format, which may have hidden other violations.
+	// After a wrong format, the library skips the remaining keywords of that subschema, which may hide other
+	// violations. So validate again, this time with the formats checked last.
 	err = s.validate(ctx, doc, true)
 	if violation, ok := errors.AsType[*jsonschema.ValidationError](err); ok && discardFormats(violation) {
 		return nil
@@ -27,8 +28,8 @@ func (s *Schema) ValidateExceptFormats(ctx context.Context, doc any) error {
 	return err
 }
 
-// discardFormats removes the violations of formats from the causes of e, and reports whether e is
-// then no violation any more.
+// discardFormats removes the violations of formats from the causes of e. It reports whether the value is valid without
+// them, so that e itself can be discarded.
 func discardFormats(e *jsonschema.ValidationError) bool {
 	causes := len(e.Causes)
 	e.Causes = slices.DeleteFunc(e.Causes, discardFormats)
@@ -36,15 +37,16 @@ func discardFormats(e *jsonschema.ValidationError) bool {
 	switch e.ErrorKind.(type) {
 	case *kind.Format:
 		return true
-	case *kind.AnyOf, *kind.OneOf, *kind.Contains: // each cause is an alternative
+	case *kind.AnyOf, *kind.OneOf, *kind.Contains: // each cause is an alternative, and one valid alternative suffices
 		return discarded > 0
 	default:
 		return discarded > 0 && discarded == causes
 	}
 }
 
-// deferrable returns the format of a schema, or nil. While in.deferFormats is set, the result
-// accepts every value, and a deferredFormat checks it instead.
+// deferrable makes it possible to check the format of s after its other keywords. It adds a deferredFormat to s, and
+// returns a replacement for s.Format, or nil if s has no format. While in.deferFormats is set, the replacement accepts
+// every value, and the deferredFormat does the check.
 func (in *instance) deferrable(s *jsonschema.Schema) *jsonschema.Format {
 	format := s.Format
 	if format == nil {
@@ -59,7 +61,8 @@ func (in *instance) deferrable(s *jsonschema.Schema) *jsonschema.Format {
 	}}
 }
 
-// deferredFormat is an extension, which the library calls after a schema's other keywords.
+// deferredFormat checks a format while instance.deferFormats is set. It is an extension, because the library calls
+// those after a schema's other keywords.
 type deferredFormat struct {
 	instance *instance
 	format   *jsonschema.Format

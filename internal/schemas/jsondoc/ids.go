@@ -8,7 +8,15 @@ import (
 	"strings"
 )
 
-// normalizeIDs rewrites the forms of $id that leave no doubt, but that the library refuses as duplicates.
+// A subschema can give itself a URL with "$id". A relative ID or reference is resolved against its base, which is the
+// ID of the nearest enclosing schema that has one. The library refuses a document in which two IDs resolve to the same
+// URL. This file rewrites three kinds of such IDs, whose meaning is clear nevertheless:
+//
+//   - IDs that are relative to a URN (resolveUnderURNs).
+//   - Anchors that repeat the URL of their schema, as URL#name (shortenAnchors).
+//   - IDs that occur several times, but that nothing refers to (separateRepetitions).
+
+// normalizeIDs makes those changes in doc, which was loaded from location.
 func normalizeIDs(doc any, location string) {
 	base, err := url.Parse(location)
 	if err != nil {
@@ -21,8 +29,8 @@ func normalizeIDs(doc any, location string) {
 	index.separateRepetitions()
 }
 
-// resolveUnderURNs makes an ID or a reference absolute if it is relative to a URN. A URN has no path, so
-// the library resolves each of them to the URN itself.
+// resolveUnderURNs makes IDs and references absolute if their base is a URN. A URN has no path, so the library would
+// resolve each of them to the URN itself.
 func (x *idIndex) resolveUnderURNs() {
 	for _, use := range x.misread {
 		use.schema[use.keyword] = use.id.String()
@@ -40,13 +48,13 @@ func (x *idIndex) resolveUnderURNs() {
 	}
 }
 
-// shortenAnchors turns the ID URL#name into #name, if URL is that of the surrounding schema. Later drafts
-// forbid the short form, so an ID that no reference depends on is left to separateRepetitions.
+// shortenAnchors turns the ID URL#name into #name, if URL is the ID of the enclosing schema. Later drafts forbid the
+// short form, so this is done only if a reference depends on the ID. The others are left to separateRepetitions.
 func (x *idIndex) shortenAnchors() {
 	for i, d := range x.declared {
 		anchored := d.id
 		anchored.Fragment = d.anchor
-		isPointer := strings.HasPrefix(d.anchor, "/") // which finds its target without any ID
+		isPointer := strings.HasPrefix(d.anchor, "/") // a JSON pointer finds its target without any ID
 		isNamed := x.referenced[anchored.String()] && !isPointer
 		if d.anchor != "" && (isNamed || x.referenced[d.id.String()]) {
 			d.schema[d.keyword] = "#" + anchored.EscapedFragment()
@@ -76,12 +84,15 @@ func (x *idIndex) separateRepetitions() {
 	}
 }
 
-// idIndex has the IDs of a document, and the targets of its references, as absolute URLs.
+// idIndex lists the IDs that a document declares and the targets of its references, all as absolute URLs.
 type idIndex struct {
 	declared   []declaredID // in a fixed order, with the root's first
 	referenced map[string]bool
-	// underURNs has the IDs and references that are relative to a URN in some draft. They are rewritten
-	// if they stay within the document. misread has the references that are so in the document's own draft.
+	// underURNs has the IDs and references whose base is a URN by the rules of any draft. They are rewritten only if
+	// they lead to an ID of this document.
+	//
+	// misread has the references whose base is a URN by the rules that the library applies to this document. They are
+	// always rewritten.
 	underURNs, misread []idUse
 }
 
@@ -93,30 +104,35 @@ type idUse struct {
 }
 
 type declaredID struct {
+	// idUse is one occurrence of an ID or a reference: schema[keyword] resolves to id.
 	idUse
+	// anchor is set for an ID of the form URL#name whose URL is that of the enclosing schema. It is the name, and id is
+	// the URL alone.
 	anchor string // the fragment that id lacks, if id is that of the surrounding schema
 }
 
-// idScope is what a subschema inherits.
+// idScope is what a subschema inherits from the schemas that enclose it.
 type idScope struct {
 	base    *url.URL
 	keyword string // draft 4 writes $id as id
-	// applied is the base that the library uses. Until draft 7, it ignores an ID that has a $ref
-	// beside it, and refHidesID is set.
+	// applied is the base as the library computes it. It can differ from base up to draft 7, where an ID is ignored if
+	// it has a $ref beside it. refHidesID is set in those drafts.
 	applied    *url.URL
 	refHidesID bool
 	// nested is set below the root, and embedded inside a nested schema that has an ID.
 	nested, embedded bool
 }
 
+// visit adds the IDs and references in value to the index.
 func (x *idIndex) visit(value any, scope idScope) {
 	switch value := value.(type) {
 	case []any:
 		for _, item := range value {
 			x.visit(item, scope)
 		}
+	// Up to draft 7, a $ref ignores the ID beside it, and later it does not. So record its target for both bases.
 	case map[string]any:
-		x.addReferences(value, scope) // until draft 7, a $ref ignores the ID beside it
+		x.addReferences(value, scope)
 		scope = x.addID(value, scope)
 		x.addReferences(value, scope)
 		x.addMisread(value, scope.applied)
@@ -140,7 +156,7 @@ func (x *idIndex) visitKeyword(keyword string, value any, scope idScope) {
 	}
 }
 
-// addID returns the scope inside the schema.
+// addID records the ID that a schema declares, if it has one, and returns the scope inside that schema.
 func (x *idIndex) addID(schema map[string]any, scope idScope) idScope {
 	if draft, ok := schema["$schema"].(string); ok {
 		keyword := "$id"
@@ -187,6 +203,7 @@ func isRelativeToURN(resolved, base *url.URL) bool {
 
 var referenceKeywords = []string{"$ref", "$dynamicRef", "$recursiveRef"}
 
+// addMisread records the schema's references that the library would resolve against a URN. base is the library's base.
 func (x *idIndex) addMisread(schema map[string]any, base *url.URL) {
 	for _, keyword := range referenceKeywords {
 		text, ok := schema[keyword].(string)
@@ -199,6 +216,7 @@ func (x *idIndex) addMisread(schema map[string]any, base *url.URL) {
 	}
 }
 
+// addReferences records the targets of the schema's references.
 func (x *idIndex) addReferences(schema map[string]any, scope idScope) {
 	for _, keyword := range referenceKeywords {
 		text, ok := schema[keyword].(string)
@@ -213,7 +231,9 @@ func (x *idIndex) addReferences(schema map[string]any, scope idScope) {
 		if target.Fragment != "" {
 			x.referenced[target.String()] = true
 		}
-		if scope.embedded || !strings.HasPrefix(text, "#") { // otherwise it leads into the root, whatever its ID
+		// A reference also depends on the ID before its fragment. The exception is "#..." outside of any embedded
+		// schema, which leads into the root whatever ID the root has.
+		if scope.embedded || !strings.HasPrefix(text, "#") {
 			target.Fragment = ""
 			x.referenced[target.String()] = true
 		}

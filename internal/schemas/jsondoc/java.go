@@ -17,11 +17,11 @@ import (
 // flags that include U, or one character.
 var javaToken = regexp.MustCompile(`(?s)\\Q.*?(?:\\E|$)|\\[pPNb]\{[^{}]*\}|\\.|\[:\^?[a-z]+:\]|\[\^?\]?|&&|\(\?[a-z]*U|.`)
 
-// posixClasses have only ASCII characters. ECMAScript has the first four too, three of them for all of
-// Unicode.
+// posixClasses has the names for which Java's \p{name} matches only ASCII characters. The order matters: ECMAScript
+// knows the first four names too, although it extends three of them to all of Unicode.
 var posixClasses = strings.Fields("ASCII Alpha Lower Upper Alnum Blank Cntrl Digit Graph Print Punct Space XDigit")
 
-// asciiClasses has those that regexp2 extends to Unicode if they are written as [:name:].
+// asciiClasses spells out the POSIX classes that regexp2 would extend to Unicode if they were written as [:name:].
 var asciiClasses = map[string]string{"Digit": `0-9`, "Space": ` \t-\r`}
 
 // Unicode derives these properties from others, and only those others are in Go's tables.
@@ -31,8 +31,8 @@ const (
 	alphabetic = lowercase + uppercase + `\p{L}\p{Nl}\p{Other_Alphabetic}`
 )
 
-// javaClasses has the contents of the classes that the engines do not know by a similar name. The
-// keys are in lower case, without separators.
+// javaClasses has the character classes of Java that neither Go's engine nor regexp2 knows by a similar name. A key is
+// the name in lower case, without separators. A value is what to write between square brackets.
 var javaClasses = map[string]string{
 	`\h`: `\t\p{Zs}\x{180e}-\x{180e}`, `\v`: `\n-\r\x{85}\x{2028}-\x{2029}`,
 	"all": `\x00-\x{10ffff}`, "l1": `\x00-\xff`, "ld": `\p{L}\p{Nd}`,
@@ -55,14 +55,16 @@ var (
 	separators = strings.NewReplacer("_", "", "-", "", " ", "")
 	// propertyPrefix matches what may precede the name of a script, category or binary property.
 	propertyPrefix = regexp.MustCompile(`^(?:Is|(?i:sc|script|gc|general_category)=)`)
-	ecmaPrefixes   = []string{"", "sc=", "Script=", "gc=", "General_Category="}
+	// ecmaPrefixes has the prefixes that ECMAScript allows too.
+	ecmaPrefixes = []string{"", "sc=", "Script=", "gc=", "General_Category="}
 )
 
+// maxClassDepth limits the nesting of character classes, as in [a[b[c]]].
 const maxClassDepth = 20
 
 // javaPattern is the state of a translation.
 type javaPattern struct {
-	tokens   []string // those that are left
+	tokens   []string // not yet translated
 	onlyJava bool     // the pattern has syntax that neither Go nor ECMAScript has
 	notJava  bool     // Java would refuse the pattern
 	err      error
@@ -109,8 +111,9 @@ func (p *javaPattern) refuse(token string) {
 
 func opensClass(token string) bool { return token[0] == '[' && !strings.HasPrefix(token, "[:") }
 
-// namedClass returns the contents of the class that an escape names, and "^" if it is negated. The
-// contents are empty for any other token. A name that the engines lack fails when it is compiled.
+// namedClass translates an escape that names a character class, such as \h or \P{Alpha}. It returns what to write
+// between square brackets, and "^" if the class is negated, which an upper-case letter shows. For any other token,
+// contents is empty. A name that the engines lack is passed on, and fails when the pattern is compiled.
 func (p *javaPattern) namedClass(token string) (contents, negation string) {
 	lower := strings.ToLower(token)
 	if len(token) > 1 && token[1] != lower[1] {
@@ -146,8 +149,10 @@ func (p *javaPattern) namedClass(token string) (contents, negation string) {
 	return `\p{` + name + `}`, negation
 }
 
-// class translates the class that the token open begins. The engines have neither nested classes
-// nor intersections, so these become lookaheads before one character.
+// class translates a character class up to its closing bracket. open is the token that began it, such as "[" or "[^".
+//
+// The engines have neither nested classes nor intersections. So each operand of && becomes a lookahead, and then any
+// one character is consumed: [a-z&&[^e]] becomes (?:(?=[a-z])(?=[^e])(?s:.)).
 func (p *javaPattern) class(open string, depth int) string {
 	var (
 		operands string          // a lookahead for each finished operand of &&
@@ -171,6 +176,7 @@ func (p *javaPattern) class(open string, depth int) string {
 	}
 	for len(p.tokens) > 0 && depth < maxClassDepth {
 		switch token := p.next(); {
+		// A plain class needs no lookahead.
 		case token == "]" && operands == "" && union == nil:
 			return strings.TrimSuffix(open, "]") + simple.String() + "]"
 		case token == "]":
@@ -194,6 +200,7 @@ func (p *javaPattern) class(open string, depth int) string {
 			}
 		}
 	}
+	// The class is not closed, or is nested too deeply.
 	p.tokens, p.notJava = nil, true
 	return ""
 }

@@ -1,4 +1,17 @@
 // Package jsondoc validates untrusted JSON against a JSON Schema, and describes the result.
+//
+// The validation itself is done by "the library", the imported package jsonschema. The library has no limits of its
+// own, so a hostile schema or document could take any amount of time or memory. This package adds those limits. It also
+// accepts some schemas that the library would refuse, such as those with Java's syntax in their patterns.
+//
+// The package uses these terms:
+//
+//   - A budget is the CPU time and the number of steps that one validation has left.
+//   - An instance is one compiled copy of a schema, with its own budget. It serves one validation at a time, so each
+//     [Schema] has a pool of instances.
+//   - A spare is an instance beyond the first of its schema. It is compiled under load, and dropped after a while.
+//   - A pattern is a regular expression. It is linear if Go's engine can run it. Otherwise it backtracks, on the engine
+//     regexp2, and is bound to the budget of one instance.
 package jsondoc
 
 import (
@@ -23,7 +36,8 @@ const (
 	maxExponentDigits = 3
 )
 
-// Error describes an invalid document twice: for its author, and without quoting it.
+// Error describes an invalid document in two forms. Text is for the document's author, and may quote the document.
+// WithoutValue quotes nothing from it.
 type Error struct {
 	Text, WithoutValue string
 	cause              error
@@ -32,7 +46,7 @@ type Error struct {
 func (e *Error) Error() string { return e.Text }
 func (e *Error) Unwrap() error { return e.cause }
 
-// Parse returns the JSON document in text, if it is within the limits.
+// Parse returns the JSON document in text. It fails if the document exceeds the limits above.
 func Parse(text []byte) (any, error) {
 	if !utf8.Valid(text) {
 		return nil, errors.New("not JSON: invalid UTF-8")
@@ -50,7 +64,8 @@ func Parse(text []byte) (any, error) {
 	return doc, checkLimits(doc, 0)
 }
 
-// mostValues quickly returns an upper bound for the values in a JSON text.
+// mostValues quickly returns an upper bound for the number of values in a JSON text. It also counts the commas and
+// brackets inside strings.
 func mostValues(text []byte) int {
 	return 1 + bytes.Count(text, []byte(",")) + bytes.Count(text, []byte("[")) + bytes.Count(text, []byte("{"))
 }
@@ -69,6 +84,7 @@ func HasMoreValues(text []byte, limit int) bool {
 		case inString:
 			inString = c != '"'
 		case c > ' ':
+			// A value follows each comma, and each opening bracket of a container that is not empty.
 			if c == ',' || justOpened && c != ']' && c != '}' {
 				values++
 			}
@@ -143,7 +159,8 @@ func Describe(err error) error {
 	return &Error{Text: strings.Join(found, "; "), WithoutValue: "violates " + strings.Join(keywords, ", ")}
 }
 
-// violatedKeyword gives the location in the schema, because property names can be data too.
+// violatedKeyword describes a violation by its location in the schema. The location in the document would reveal
+// property names, which can be data too.
 func violatedKeyword(e *jsonschema.ValidationError) string {
 	_, location, _ := strings.Cut(e.SchemaURL, "#")
 	text := strings.Join(append([]string{"#" + location}, e.ErrorKind.KeywordPath()...), "/")

@@ -28,10 +28,10 @@ type Linear struct {
 	compiled func() *regexp.Regexp
 }
 
-// ParseLinear parses a pattern in Go's syntax.
+// ParseLinear parses a pattern in Go's syntax, and estimates its memory. It fails if that exceeds maxLinearBytes.
 func ParseLinear(pattern string) (*Linear, error) {
 	if classes := strings.Count(pattern, `\p`) + strings.Count(pattern, `\P`); classes > maxLinearBytes/classBytes {
-		return nil, errLargePattern // even to parse it takes that much
+		return nil, errLargePattern // parsing alone would exceed the limit
 	}
 	tree, err := syntax.Parse(pattern, syntax.Perl)
 	if err != nil {
@@ -43,9 +43,11 @@ func ParseLinear(pattern string) (*Linear, error) {
 	if tables := p.instructions*instructionBytes + (1+p.choices)*p.repeatedRunes*runeBytes; tables <= maxOnePassBytes {
 		size += tables
 	} else {
-		pattern = "()" + pattern // Go builds the tables only for a program that begins with ^
+		// The one-pass tables would be too large. Go builds them only for a program that begins with ^, so an empty
+		// group in front turns them off.
+		pattern = "()" + pattern
 		if _, err := syntax.Parse(pattern, syntax.Perl); err != nil {
-			return nil, err // it was just within Go's limits
+			return nil, err // the added group has taken the pattern beyond Go's limits
 		}
 	}
 	if size > maxLinearBytes {
@@ -57,9 +59,11 @@ func ParseLinear(pattern string) (*Linear, error) {
 // MatchString reports whether the text contains a match.
 func (l *Linear) MatchString(text string) bool { return l.compiled().MatchString(text) }
 
-// program counts the parts that a pattern compiles to.
+// program counts the parts that a pattern compiles to. choices counts the points at which a match can branch. runes
+// counts each literal or class once, and repeatedRunes counts it once for each repetition.
 type program struct{ instructions, choices, runes, repeatedRunes int64 }
 
+// add counts re, which the enclosing repetitions expand the given number of times. For the a in (a{3}){5}, times is 15.
 func (p *program) add(re *syntax.Regexp, times int64) {
 	runes, instructions := int64(len(re.Rune)), int64(1)
 	switch re.Op {

@@ -31,7 +31,8 @@ func withGoEscapes(pattern string) string {
 	})
 }
 
-// literalInLegacy matches the escapes that ECMAScript without Unicode would read as plain letters.
+// literalInLegacy matches \p, \P, \Q and \x{. The legacy dialect, which is ECMAScript without its Unicode flag, would
+// silently read these escapes as plain letters.
 var literalInLegacy = regexp.MustCompile(`(?:^|[^\\])(?:\\\\)*\\(?:[pPQ]|x\{)`)
 
 // reading is a way to compile a pattern for the backtracking engine.
@@ -40,15 +41,18 @@ type reading struct {
 	dialect regexp2.RegexOptions
 }
 
-// compilePattern fails only for a malformed pattern. One that is well formed, but whose meaning the
-// gateway cannot honor, fails the documents that it is applied to. Others stay valid, and a
-// configuration with such a schema still starts.
+// compilePattern compiles a pattern of a schema. It fails only if the pattern is malformed or too long.
+//
+// A pattern may be well formed, but use a feature that the gateway does not support. The result is then an
+// unsupportedPattern, which fails only the documents that it is applied to. Other documents stay valid, and a gateway
+// that is configured with such a schema still starts.
 func (b *budget) compilePattern(pattern string) (jsonschema.Regexp, error) {
 	re, err := b.compileAsMeant(pattern)
 	if err == nil || len(pattern) > maxPatternBytes {
 		return re, err
 	}
-	// What Go can read, such as (?U), has Go's meaning. It would take Java's \b{g} for literal text.
+	// If Go can parse the pattern, as with the flag (?U), give it Go's meaning. The exception is Java's \b{g}, which Go
+	// would read as a word boundary and literal text.
 	if linear, err := ParseLinear(withGoEscapes(pattern)); err == nil && !strings.Contains(pattern, `\b{g`) {
 		return linearPattern{linear, pattern}, nil
 	}
@@ -60,14 +64,16 @@ func (b *budget) compilePattern(pattern string) (jsonschema.Regexp, error) {
 	return nil, err
 }
 
-// compileAsMeant prefers Go's engine, which takes linear time.
+// compileAsMeant compiles a pattern in the dialect that its author is likely to have meant. It prefers Go's engine,
+// which takes linear time, and falls back on the backtracking engine.
 func (b *budget) compileAsMeant(pattern string) (jsonschema.Regexp, error) {
 	java, onlyJava, err := fromJava(pattern)
 	if err != nil {
 		return nil, err
 	}
-	// The readings are tried in order. The first is what JSON Schema specifies. The second accepts
-	// what is common in schemas that were written for Java, such as \_ together with \p{L}.
+	// If Go's engine refuses the pattern, these readings are tried in order. The first is what JSON Schema specifies.
+	// The second accepts what is common in schemas that were written for Java, such as \_ together with \p{L}. The
+	// third is the legacy dialect.
 	forGo := withGoEscapes(pattern)
 	readings := []reading{{pattern, regexp2.ECMAScript | regexp2.Unicode}, {forGo, regexp2.RE2}, {pattern, regexp2.ECMAScript}}
 	switch {
@@ -107,7 +113,7 @@ type unsupportedPattern struct {
 
 func (p unsupportedPattern) String() string { return p.source }
 
-// MatchString ends the validation, as that of a backtrackingPattern does if it cannot decide.
+// MatchString aborts the validation with a panic, which Schema.validate turns into p.err.
 func (p unsupportedPattern) MatchString(string) bool { panic(p) }
 
 type backtrackingPattern struct {
@@ -118,8 +124,8 @@ type backtrackingPattern struct {
 
 func (p backtrackingPattern) String() string { return p.source }
 
-// MatchString ends the validation if it cannot decide. To report a mismatch would let the
-// document pass "not" and "patternProperties".
+// MatchString aborts the validation with a panic if it runs out of CPU time or stack. It must not report a mismatch
+// instead, because that would let the document pass "not" and "patternProperties".
 func (p backtrackingPattern) MatchString(text string) bool {
 	for { // the engine's timeout is in real time, so it can expire while CPU time is left
 		p.MatchTimeout = p.budget.checkTime()

@@ -9,6 +9,9 @@ import (
 	"github.com/santhosh-tekuri/jsonschema/v6/kind"
 )
 
+// The library reports a violation as a tree of errors, which can be far larger than the document. Only the first few
+// leaves are ever shown, so this file prunes the tree, both during a validation and after it.
+
 // maxViolations is how many violations an error describes.
 const maxViolations = 3
 
@@ -26,15 +29,17 @@ func appendViolations(found []*jsonschema.ValidationError, e *jsonschema.Validat
 	return found
 }
 
-// prune drops the violations that Describe would leave out.
+// prune replaces the causes of e with its first maxViolations innermost causes, if it has more. Describe shows only
+// those.
 func prune(e *jsonschema.ValidationError) {
 	if found := appendViolations(nil, e, maxViolations+1); len(found) > maxViolations {
-		found[maxViolations] = nil
+		found[maxViolations] = nil // so that the slice does not keep it in memory
 		e.Causes = found[:maxViolations]
 	}
 }
 
-// Shorten keeps only the first violations in an error of the compiler, since the text of each has its whole path.
+// Shorten keeps only the first violations in an error of the compiler. The text of each violation has its whole path,
+// so the text of all of them could be very long.
 func Shorten(err error) error {
 	if invalid, ok := errors.AsType[*jsonschema.SchemaValidationError](err); ok {
 		if violation, ok := errors.AsType[*jsonschema.ValidationError](invalid.Err); ok {
@@ -52,13 +57,16 @@ type branches struct {
 	schema   *jsonschema.Schema
 }
 
-// moveBranches hands those keywords to the extension, and reports whether s needed that. The library calls
-// extensions just where it would apply them.
+// moveBranches moves allOf, anyOf, oneOf, if, then and else out of s and into a branches extension, and reports whether
+// it did. It does so only if their errors can multiply. The order of checks stays the same, because the library calls
+// extensions just where it would apply those keywords.
 func (in *instance) moveBranches(s *jsonschema.Schema) bool {
 	if !multipliesErrors(s) {
 		return false
 	}
-	moved := new(*s) // dynamic references need the unexported fields
+	// Start from a copy of s, because dynamic references need its unexported fields. Then clear the branch keywords in
+	// s, and the other keywords in the copy.
+	moved := new(*s)
 	for field, value := range reflect.ValueOf(moved).Elem().Fields() {
 		switch field.Name {
 		case "DraftVersion", "Location":
@@ -91,11 +99,13 @@ func isScalar(types *jsonschema.Types) bool {
 	return types != nil && !slices.ContainsFunc(types.ToStrings(), func(name string) bool { return name == "object" || name == "array" })
 }
 
+// Validate applies the moved keywords to a value, and reports their violation in pruned form.
 func (b branches) Validate(ctx *jsonschema.ValidatorContext, value any) {
 	violation, ok := errors.AsType[*jsonschema.ValidationError](ctx.Validate(b.schema, value, nil))
 	switch {
 	case !ok:
-	case b.instance.deferFormats && discardFormats(violation): // only all of the causes can tell
+	case b.instance.deferFormats && discardFormats(violation):
+		// Only formats were violated. That has to be decided here, because it cannot be seen after pruning.
 		ctx.AddError(&kind.Format{})
 	default:
 		prune(violation)

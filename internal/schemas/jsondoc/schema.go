@@ -13,8 +13,12 @@ import (
 // Limits on one validation. Patterns that backtrack and recursive alternatives both take
 // exponential time on some documents. A step applies one subschema to one value.
 const (
-	timeLimit                = time.Second           // of CPU time, so that load or a pause rejects nothing
-	unmetered                = 10 * time.Millisecond // comes first, because the CPU clock is slow to read
+	// timeLimit is CPU time, so that neither load nor a pause gets a document rejected.
+	timeLimit = time.Second
+	// unmetered is real time that passes before timeLimit starts to count. The CPU clock is slow to read, and a
+	// validation that ends within this time never reads it.
+	unmetered = 10 * time.Millisecond
+	// A validation may take baseSteps, plus stepsPerValue for each value of the document.
 	baseSteps, stepsPerValue = 250_000, 1000
 	stepsPerClockReading     = 64
 )
@@ -32,21 +36,23 @@ var ErrInvalidSchema = errors.New("the schema is invalid or unsupported")
 // Schema is a JSON Schema whose validations take bounded time. It is safe for concurrent use.
 //
 // The library cannot cancel a validation, and passes no context to patterns. Each concurrent
-// validation therefore uses its own compiled copy, whose hooks share a budget and panic when
+// validation therefore uses its own instance, whose hooks share a budget and panic when
 // that is spent.
 type Schema struct {
 	// Unsupported has the error of each pattern that cannot be applied, by its text.
 	Unsupported map[string]error
-	// Size estimates the memory of the schema with its first copy, in bytes.
+	// Size estimates the memory of the schema with its first instance, in bytes.
 	Size int
 
 	backtracks bool
 	copies     *copies
 }
 
+// instance is one compiled copy of a schema. It serves one validation at a time.
 type instance struct {
-	schema                *jsonschema.Schema
-	subschemas, branching int // how many it has, and how many more hold their branches (prune.go)
+	schema *jsonschema.Schema
+	// subschemas counts the compiled subschemas. branching counts the additional ones that moveBranches has created.
+	subschemas, branching int
 	budget                budget
 	// deferFormats moves the check of each format behind the other keywords of its schema (format.go).
 	deferFormats bool
@@ -61,9 +67,9 @@ func (s *Schema) Cost(text []byte) int {
 	return cost
 }
 
-// Validate returns a *jsonschema.ValidationError if the document does not match. It returns
-// ErrTooComplex, or an error that matches ErrInvalidSchema, if it cannot tell. If ctx ends while all
-// copies are in use, it returns that error.
+// Validate returns a *jsonschema.ValidationError if the document does not match. It returns ErrTooComplex, or an error
+// that matches ErrInvalidSchema, if it cannot tell. If ctx ends while it waits for an instance, it returns the error of
+// ctx.
 func (s *Schema) Validate(ctx context.Context, doc any) error { return s.validate(ctx, doc, false) }
 
 func (s *Schema) validate(ctx context.Context, doc any, deferFormats bool) (err error) {
@@ -92,16 +98,17 @@ func (s *Schema) validate(ctx context.Context, doc any, deferFormats bool) (err 
 
 // budget is what is left for the current validation.
 type budget struct {
-	// recheckAt is the earliest time at which the CPU time can be spent.
+	// recheckAt is the earliest real time at which the CPU time can run out. Until then, the CPU clock is not read.
 	recheckAt time.Time
 	// cpuDeadline is in terms of threadTime. Once it is set, the goroutine is locked to its thread.
 	cpuDeadline time.Duration
 	steps       int
-	// uncounted is the document until the steps for its values are added, which few validations need.
+	// uncounted is the document, until its values have been counted to grant stepsPerValue for each. That is done only
+	// when baseSteps are used up, which is rare.
 	uncounted any
 }
 
-// step panics if the steps or the CPU time are spent.
+// step charges one step. It panics with ErrTooComplex if the steps or the CPU time are used up.
 func (b *budget) step() {
 	if b.steps == 0 && b.uncounted != nil {
 		b.steps = stepsPerValue * countValues(b.uncounted)
@@ -116,7 +123,8 @@ func (b *budget) step() {
 	}
 }
 
-// checkTime panics if the CPU time is spent. Otherwise it returns how long it will last at least.
+// checkTime panics with ErrTooComplex if the CPU time is used up. Otherwise it returns a real time for which the budget
+// is certain to last.
 func (b *budget) checkTime() time.Duration {
 	if left := time.Until(b.recheckAt); left > 0 {
 		return left
@@ -133,8 +141,9 @@ func (b *budget) checkTime() time.Duration {
 	return left
 }
 
-// attach makes every schema that v leads to charge the budget. It uses the format check, which
-// the library calls before it descends.
+// attach makes every subschema that v leads to charge the budget, and adds it to seen. The library has no hook for
+// this. But it checks a subschema's format before it descends into the value, so attach gives each subschema a format
+// that charges a step.
 func (in *instance) attach(v reflect.Value, seen map[*jsonschema.Schema]bool) {
 	switch v.Kind() {
 	case reflect.Pointer, reflect.Interface:

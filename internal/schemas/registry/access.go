@@ -20,10 +20,12 @@ import (
 	"github.com/iggykafka/gateway/internal/schemas/registry/store"
 )
 
-// listenerName is what authorizers and the audit log see. No configured listener has a dot in its name.
+// listenerName is the name under which authorizers and the audit log see the registry's listener. It cannot collide
+// with a configured listener, whose name has no dot.
 const listenerName = "schema.registry"
 
-// policy is the gateway's security. Each field is nil if it is not configured.
+// policy has the parts of the gateway's security that the registry uses to authenticate and authorize requests. Each is
+// nil if it is not configured.
 type policy struct {
 	sasl       *sasl.Sasl
 	passwords  httpserver.Passwords
@@ -49,8 +51,9 @@ func offeredTokens(s *sasl.Sasl, listeners []server.NamedListener, all []sasl.Me
 	return nil
 }
 
-// bearer is OAUTHBEARER without its error challenge. A failure counts, and is logged, only after the
-// reply to that, which an HTTP client never sends.
+// bearer adapts OAUTHBEARER to HTTP, by leaving out its error challenge. In SASL, the server answers a bad token with
+// that challenge, and counts and logs the failure only when the client replies. An HTTP client never replies, so its
+// failures would go unrecorded.
 type bearer struct {
 	sasl.Mechanism
 	exchange sasl.Exchange
@@ -76,14 +79,14 @@ func (b bearer) Next(ctx context.Context, message []byte) ([]byte, *sasl.Login, 
 	return response, login, err
 }
 
-// guard authenticates every request, and has the API authorize it.
+// guard authenticates every request. It passes the client on to the API, which authorizes each operation.
 func (p policy) guard(api http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		c := client{p, httpserver.Anonymous(r, listenerName)}
 		var err error
 		switch header := r.Header.Get("Authorization"); {
 		case p.tokens != nil && strings.HasPrefix(strings.ToLower(header), "bearer "):
-			c.who.Principal, err = p.sasl.Verify(r.Context(), c.who, p.tokens, []byte("n,,\x01auth="+header+"\x01\x01"))
+			c.who.Principal, err = p.sasl.Verify(r.Context(), c.who, p.tokens, []byte("n,,\x01auth="+header+"\x01\x01")) // as a SASL message
 		case p.passwords != nil:
 			c.who, err = p.passwords.Authenticate(r, p.sasl, listenerName)
 		case p.tokens != nil:
@@ -115,7 +118,8 @@ var auditedAs = map[kmsg.ACLOperation]kmsg.Key{
 	kmsg.ACLOperationDelete: kmsg.DeleteRecords, kmsg.ACLOperationAlterConfigs: kmsg.AlterConfigs,
 }
 
-// topicOf returns the topic whose ACLs decide about a subject.
+// topicOf returns the topic whose ACLs apply to a subject: "orders" for "orders-value", and _schemas for a subject that
+// names no topic.
 func topicOf(subject string) security.Resource {
 	if topic, ok := schemas.TopicOf(subject); ok {
 		return security.Resource{Type: kmsg.ACLResourceTypeTopic, Name: topic}

@@ -1,29 +1,35 @@
-// Package registry is the gateway's schema registry. It serves Confluent's REST API on a listener of
-// its own, with the gateway's certificate, users, ACLs and audit log.
+// Package registry is the gateway's schema registry. It serves Confluent's REST API on a listener of its own, with the
+// gateway's certificate, users, ACLs and audit log.
 //
-// Package catalog has the registry's rules, store keeps their state in the topic _schemas, and rest
-// is the API. Package schemas parses and compares the three formats.
+// Package catalog has the registry's rules, store keeps their state in the topic _schemas, and rest is the API. Package
+// schemas parses and compares the three formats.
 //
 // # Which schemas share an ID
 //
-// A registration reuses an ID only for the same tokens, or for the same JSON apart from the order of keys
-// and escapes. A Protobuf descriptor also reuses the ID of source code that compiles to it.
+// A registration must lose nothing of a schema. So it reuses an ID only if the stored schema has the same content: the
+// same tokens, or the same JSON apart from escapes and the order of keys. A Protobuf descriptor also reuses the ID of
+// source code that compiles to it.
 //
-// A look-up needs only the same meaning. So does a registration that would otherwise be refused, or that
-// matches an older version and not the latest. docs/reference/schemas.md says what has the same meaning in
-// each format, and lists the limits of schemas and records.
+// A look-up is more lenient, because client libraries print a schema in their own ways. It finds any version with the
+// same meaning. docs/reference/schemas.md defines that for each format, and lists the limits of schemas and records. In
+// two cases, the same meaning suffices for a registration too:
+//
+//   - The schema is invalid, but the registry has inherited one with its meaning. A refusal is the only alternative.
+//   - The schema matches an older version of the subject, and not the latest. A new version would undo the later
+//     changes.
 //
 // # Rarer cases
 //
-//   - Karapace drops parts of Protobuf schemas, such as a descriptor's options and defaults. After a
-//     move, a look-up still finds the old ID, also of a schema that cannot be parsed.
-//   - A descriptor is stored as source code, which cannot have an option that no imported file defines.
-//     A custom one is refused. One that is newer than the built-in files of Google and Confluent is dropped.
-//   - A request may have 10,000 JSON values around its schema.
+//   - Karapace drops parts of Protobuf schemas, such as a descriptor's options and defaults. After a migration from
+//     Karapace, a look-up of the whole schema still finds the old ID, even if the schema cannot be parsed.
+//   - A Protobuf descriptor is stored as source code, and source code can use only the options that an imported file
+//     defines. A descriptor with an undefined custom option is refused. An option that is newer than the built-in files
+//     of Google and Confluent is dropped.
+//   - Apart from its schema, a request may have 10,000 JSON values.
 //   - An imported ID above two billion does not raise the next ID.
-//   - Schemas in other contexts are not served.
-//   - If references lead to several versions of one file, the most direct reference counts, and then
-//     the highest version. For Avro, Java's choice counts too; see [schemas.Readings].
+//   - Only the schemas of the default context are served.
+//   - If references lead to several versions of one file, the most direct reference counts, and then the highest
+//     version. For Avro, the version that Java's client would choose counts too; see [schemas.Readings].
 //   - A comparison of two schemas may take 2 million steps, and evaluate 16 MiB of compiled patterns of each.
 //   - During a storage outage, the last known users and ACLs apply.
 package registry

@@ -8,17 +8,19 @@ import (
 	"github.com/iggykafka/gateway/internal/util/tasks"
 )
 
-// Endpoint is the socket and the HTTP server behind a Listener. In an outage of Iggy, a gateway with
-// a lease loses it, and replaces its fx graph. The program supplies the same Endpoint to each graph
-// and closes it at the end, so that the stopped graph serves known IDs meanwhile. The zero value is
-// ready to use.
+// Endpoint is the socket and the HTTP server behind a Listener. It can outlive the Listener, so that clients still get
+// known schema IDs during an outage of Iggy.
+//
+// In such an outage, a gateway with a lease loses it. The program then stops its fx graph and builds a new one, which
+// cannot start until Iggy is back. The program supplies the same Endpoint to each graph, and closes it only at the end.
+// So the handler of the stopped graph keeps serving meanwhile. The zero value is ready to use.
 type Endpoint struct {
 	server httpserver.Server
 	// unwatch ends the goroutine of closeOnStandby, which owns the server until then. It may be nil.
 	unwatch func()
 }
 
-// own returns the server, once nothing else uses it.
+// own stops the goroutine of closeOnStandby, if there is one, and returns the server for the caller's sole use.
 func (e *Endpoint) own() *httpserver.Server {
 	if e.unwatch != nil {
 		e.unwatch()
@@ -27,8 +29,8 @@ func (e *Endpoint) own() *httpserver.Server {
 	return &e.server
 }
 
-// closeOnStandby ends the service of a stopped graph as soon as the gateway follows another one.
-// Clients reach that one only if their connection is refused, or if the relay gets the port.
+// closeOnStandby closes the server of a stopped graph as soon as this gateway has become the standby of another.
+// Clients move to the active gateway only if their connection here is refused, or if the relay gets the port.
 func (e *Endpoint) closeOnStandby(following func() bool) {
 	server := e.own()
 	if !server.Serving() {

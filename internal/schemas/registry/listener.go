@@ -38,7 +38,7 @@ type Listener struct {
 	metrics  *metrics
 	// dev makes the listener check the Host header on any interface.
 	dev bool
-	// stranded may be nil.
+	// stranded returns an error while the backend cannot be expected to work again without an operator. It may be nil.
 	stranded problem.Stranded
 
 	url atomic.Pointer[string]
@@ -95,8 +95,8 @@ func identify(next http.Handler, clusterID string) http.Handler {
 	})
 }
 
-// letGo keeps no connection alive while the store is stranded, so that each request looks up the address
-// again, and finds the spare.
+// letGo closes each connection after its response while the store is stranded. The client then resolves the registry's
+// address again for its next request, and so finds the spare gateway.
 func (l *Listener) letGo(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if l.stranded != nil && l.stranded() != nil {
@@ -106,7 +106,8 @@ func (l *Listener) letGo(next http.Handler) http.Handler {
 	})
 }
 
-// protect checks the Host header, and survives a panic.
+// protect refuses a request with a foreign Host header, if the listener is on the loopback interface or in development
+// mode. It also turns a panic into an error response.
 func (l *Listener) protect(next http.Handler, loopback bool) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if (loopback || l.dev) && !l.hosts.Match(r.Host, loopback) {

@@ -37,11 +37,13 @@ import (
 	"github.com/iggykafka/gateway/security/ssl"
 )
 
-// Module serves the registry if a Config has an address. It provides *Listener, and a *schemas.Local
-// that is nil while the registry is off. List it after the backend and the users, so that it starts
-// after them: a standby serves nothing.
+// Module serves the registry if a Config has an address. It provides *Listener, and a *schemas.Local that is nil while
+// the registry is off. List it after the backend and the users, so that it starts after them. A standby, which waits in
+// the start of its backend, then serves no registry.
 var Module = fx.Module("registry",
 	fx.Provide(
+		// provide decides whether the registry is on, and returns a nil *schemas.Local if it is not. It must not depend
+		// on the backend: a plugin may use the registry and also decorate the backend, which would be a cycle.
 		provide,
 		fx.Annotate(guardTopic, fx.ParamTags("", "", `optional:"true"`), fx.ResultTags(chain.Tag)),
 		func() devmode.DefaultOut {
@@ -93,7 +95,9 @@ func provide(s settings, lifecycle fx.Lifecycle) (*Listener, *schemas.Local) {
 	if s.Config.Listen == "" {
 		return l, nil
 	}
-	if s.Dev.Changed(listenKey) && !bool(s.Idle) { // whoever has the port may be a registry that needs the topic
+	// Development mode has turned the registry on by default. If its port is taken, another registry may be running
+	// there, and may need to write to the topic. This one then stays off, and does not guard the topic.
+	if s.Dev.Changed(listenKey) && !bool(s.Idle) {
 		err := errors.New("another listener of the gateway has it")
 		if !server.AddressesConflict(s.Config.Listen, s.Admin.Listen) &&
 			!slices.ContainsFunc(s.Server.All(), func(kafka server.NamedListener) bool { return server.AddressesConflict(s.Config.Listen, kafka.Listen) }) {
@@ -110,6 +114,7 @@ func provide(s settings, lifecycle fx.Lifecycle) (*Listener, *schemas.Local) {
 	return l, new(schemas.Local)
 }
 
+// guardTopic keeps Kafka clients from changing _schemas, unless the registry is off or read-only.
 func guardTopic(l *Listener, local *schemas.Local, c Config) chain.Link[backend.Backend] {
 	return chain.NewLink("registry", func(next backend.Backend) backend.Backend {
 		if local == nil || c.ReadOnly {
@@ -140,6 +145,7 @@ type params struct {
 	Stranded   problem.Stranded      `optional:"true"`
 }
 
+// attach builds the registry on the backend, and starts and stops it with the fx graph.
 func attach(p params) error {
 	if p.Local == nil || p.Settings.Idle {
 		return nil
@@ -223,7 +229,8 @@ func keepCurrent(ctx context.Context, state *store.Store, log *zap.Logger) {
 	tasks.Every(ctx, refreshInterval, refresh)
 }
 
-// policy requires a password or a token if any listener can authenticate its clients.
+// policy returns the registry's security. If any Kafka listener can authenticate its clients, the registry requires a
+// password or a token, and policy fails if the gateway accepts neither.
 func (p params) policy() (policy, error) {
 	access, listeners := policy{sasl: p.Sasl, authorizer: p.Authorizer, audit: p.Audit}, p.Settings.Server.All()
 	if !slices.ContainsFunc(listeners, func(l server.NamedListener) bool {

@@ -22,23 +22,25 @@ type Budget struct {
 	Exhausted    bool
 }
 
-// Spend reports whether the comparison may go on.
+// Spend charges some steps, and reports whether the comparison may go on.
 func (b *Budget) Spend(steps int) bool {
 	b.steps += steps
 	b.Exhausted = b.Exhausted || b.steps > maxSteps || b.depth > maxCompareDepth
 	return !b.Exhausted
 }
 
-// Enter is spend for a recursive call, which must be followed by leave.
+// Enter charges a step and a level of depth for a recursive call, and reports whether the comparison may go on. The
+// caller must call Leave in either case.
 func (b *Budget) Enter() bool { b.depth++; return b.Spend(1) }
 
-// Leave ends the call that enter has begun.
+// Leave ends the call that Enter has begun.
 func (b *Budget) Leave() { b.depth-- }
 
 // Conflict is why a reader cannot read a writer's data: either a reason, or a conflict within a field.
 type Conflict struct {
 	reason, field string
-	Inner         *Conflict
+	// In returns a conflict that says that c lies within a field. It returns nil if c is nil.
+	Inner *Conflict
 }
 
 // Conflictf returns a conflict with a formatted reason.
@@ -65,11 +67,14 @@ func (c *Conflict) Error() string {
 	return fmt.Sprintf("field %.500s: %s", strings.ReplaceAll(strings.Join(path, "."), ".[", "["), c.reason)
 }
 
-// Verdicts remembers the results for pairs of types. A pair that is still being compared counts as
-// compatible, which ends the recursion of recursive types.
+// Verdicts remembers the results of comparing pairs of types, so that each pair is compared once.
+//
+// A pair that is still being compared is assumed to be compatible, which ends the recursion of recursive types. If that
+// pair turns out to conflict, the pairs that were found compatible meanwhile may have relied on the wrong assumption.
+// They are forgotten, and compared again when they are next needed.
 type Verdicts[Pair comparable] struct {
 	known map[Pair]*Conflict
-	// assumed has the compatible pairs in order. Each may depend on an earlier one that is still open.
+	// assumed has the pairs that count as compatible, in the order in which their comparisons began.
 	assumed []Pair
 }
 

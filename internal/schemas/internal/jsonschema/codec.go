@@ -37,7 +37,7 @@ func NewCodec(text string, references []syntax.Reference) codec.Codec {
 		s.title = root.Get("title").Text()
 	}
 	s.compiled = sync.OnceValues(func() (*jsondoc.Schema, error) {
-		schema, err := jsondoc.Compile(rootURL, jsondoc.NewDocuments(s, MaxCompiledBytes), func(c *jsonschema.Compiler) { c.DefaultDraft(jsonschema.Draft7) }) // as in the registry
+		schema, err := jsondoc.Compile(rootURL, jsondoc.NewDocuments(s, MaxCompiledBytes), func(c *jsonschema.Compiler) { c.DefaultDraft(jsonschema.Draft7) }) // as in Confluent's registry
 		if err != nil {
 			return nil, fmt.Errorf("%w: %.600s", jsondoc.ErrInvalidSchema, oneLine(err))
 		}
@@ -123,6 +123,7 @@ func oneLine(err error) string {
 	return strings.Join(strings.Fields(strings.ReplaceAll(causes, "\n", ";\n")), " ")
 }
 
+// rootURL is the URL under which the compiler loads the schema itself, as opposed to its references.
 const rootURL = "registry:///(schema)"
 
 var errNoSuchReference = errors.New("the schema has no such reference, and none is downloaded; register that document, and list it as a reference")
@@ -139,13 +140,14 @@ func (s *jsonSchema) Load(url string) (any, error) {
 	}
 	repairer{isMetaschema: func(url string) bool {
 		metaschema, ok := s.document(url)
-		return ok && metaschema != text // one that describes itself names no draft
+		return ok && metaschema != text // a schema that is its own metaschema names no draft
 	}}.repairDocument(doc)
 	return doc, nil
 }
 
-// document returns the text at a URL. A reference is named as its $ref is written, and the URL
-// is that name resolved against some $id, so the longest name that ends the URL is the match.
+// document returns the text of the schema or reference at a URL. A reference has the name that is written in its $ref,
+// such as "money.json", but the compiler asks for that name resolved against some $id, such as
+// "https://example.com/v1/money.json". So the match is the reference with the longest name that the URL ends with.
 func (s *jsonSchema) document(url string) (text string, found bool) {
 	longest := 0
 	if url == rootURL {

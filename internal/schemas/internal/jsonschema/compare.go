@@ -13,20 +13,29 @@ import (
 	"github.com/iggykafka/gateway/internal/schemas/internal/compat"
 )
 
-// A reader's JSON Schema is compatible if it accepts every document that the writer's accepts.
+// A reader's JSON Schema is compatible if it accepts every document that the writer's accepts. The comparison tries to
+// prove that, and reports a conflict if it cannot. In this file and in keywords.go, r is a schema of the reader, and w
+// stands for documents that the writer allows.
 //
-// The writer's schema is taken apart into cases. In each, the documents have one type and match a
-// list of schemas, of which only the own keywords count. Every keyword of the reader must then
-// follow from a keyword in that list. Ignoring a keyword of the writer is always safe, because it
-// only adds documents. A part of the reader that equals a schema in the list holds without that.
+// The proof has three steps:
 //
-// The one exception is that the reader's oneOf counts as anyOf, as in other registries. Its branches
-// are meant to exclude each other, but rarely say so.
+//   - flatten replaces the writer's schema with a list of schemas that all apply: itself, and those that it includes
+//     with $ref and allOf. From then on, only the own keywords of each listed schema count. The writer's anyOf and
+//     oneOf are set aside as "choices", and their branches are added only if the proof fails without them.
+//   - cases divides the documents that match the list by type, or by value if the writer has an enum or a const.
+//   - holds proves for one case that each keyword of the reader "holds": all documents of the case satisfy it, because
+//     the list has a keyword that is at least as strict. The reader's maxLength 10 holds if any listed schema has
+//     maxLength 10 or less. A subschema of the reader also holds if it equals a listed schema.
+//
+// It is always safe to ignore a keyword of the writer. That only adds documents which the reader has to accept.
+//
+// The proof is lenient in one point: the reader's oneOf counts as anyOf, as in other registries. The branches of a
+// oneOf are meant to exclude each other, but rarely say so.
 
-// conjunction is the documents that match all of its schemas. An empty one is every document.
+// conjunction stands for the documents that match all of its schemas. An empty one stands for every document.
 type conjunction []*jsonschema.Schema
 
-// jsonCase is the documents of one type that match the own keywords of some schemas.
+// jsonCase stands for the documents of one type that match the own keywords of every schema in all.
 type jsonCase struct {
 	all  conjunction
 	kind string // "number" means one that is not an integer
@@ -40,10 +49,12 @@ var (
 	nothing   = &jsonschema.Schema{Bool: new(false)}
 )
 
+// jsonComparison is the state of one comparison of a reader with a writer.
 type jsonComparison struct {
 	*compat.Budget
-	pairs compat.Verdicts[string]
+	pairs compat.Verdicts[string] // the results of accepts
 	parts jsonEquality
+	// enum returns the valueKey of each value of an enum, as a set.
 	enums map[*jsonschema.Enum]map[string]bool
 }
 
@@ -55,7 +66,7 @@ func (d *Definition) Reads(writer *Definition, work *compat.Budget) *compat.Conf
 	return (&jsonComparison{Budget: work}).accepts(d.Root, conjunction{writer.Root})
 }
 
-// accepts compares a reader's schema, which may be nil, with the writer's.
+// accepts checks that the reader's schema r accepts every document that matches w. A nil r accepts all documents.
 func (c *jsonComparison) accepts(r *jsonschema.Schema, w conjunction) *compat.Conflict {
 	if r == nil || r == anything {
 		return nil
@@ -73,7 +84,8 @@ func (c *jsonComparison) accepts(r *jsonschema.Schema, w conjunction) *compat.Co
 	})
 }
 
-// flatten adds schemas to all, with those that they include. It adds their alternatives to choices.
+// flatten appends schemas to all, together with those that they include through $ref and allOf. It appends the branches
+// of each anyOf and oneOf to choices, as one element. It does not modify the slices that it is given.
 func (c *jsonComparison) flatten(all conjunction, choices []conjunction, schemas ...*jsonschema.Schema) (conjunction, []conjunction) {
 	all, choices = slices.Clip(all), slices.Clip(choices)
 	for queue := slices.Clone(schemas); len(queue) > 0 && c.Spend(1+len(all)/16); queue = queue[1:] {
@@ -91,7 +103,8 @@ func (c *jsonComparison) flatten(all conjunction, choices []conjunction, schemas
 	return all, choices
 }
 
-// acceptsChoices looks into the writer's alternatives only as far as it has to.
+// acceptsChoices is accepts for a flattened writer. It first tries the proof without the writer's choices. If that
+// fails, it tries again with each branch of the first choice added, and all of those must succeed.
 func (c *jsonComparison) acceptsChoices(r *jsonschema.Schema, all conjunction, choices []conjunction) *compat.Conflict {
 	defer c.Leave()
 	if !c.Enter() {
@@ -110,6 +123,7 @@ func (c *jsonComparison) acceptsChoices(r *jsonschema.Schema, all conjunction, c
 	return nil
 }
 
+// acceptsCases checks that r holds for every case of all.
 func (c *jsonComparison) acceptsCases(r *jsonschema.Schema, all conjunction) *compat.Conflict {
 	for _, w := range c.cases(all) {
 		if found := c.holds(r, w); found != nil {
@@ -119,6 +133,8 @@ func (c *jsonComparison) acceptsCases(r *jsonschema.Schema, all conjunction) *co
 	return nil
 }
 
+// cases divides the documents that match all. If a schema has an enum or a const, there is a case for each value, and
+// otherwise one for each type. The cases that a schema's type, enum or const rules out are dropped.
 func (c *jsonComparison) cases(all conjunction) (cases []jsonCase) {
 	var values []any
 	for _, s := range all {
@@ -144,7 +160,8 @@ func (c *jsonComparison) cases(all conjunction) (cases []jsonCase) {
 	})
 }
 
-// caseOf describes a single value by the tightest bounds.
+// caseOf returns the case of a single value. It adds a schema with the tightest bounds that the value satisfies, such
+// as minLength and maxLength 3 for "abc", so that the reader's bounds can be compared with those.
 func caseOf(all conjunction, value any) jsonCase {
 	w, exact := jsonCase{value: &value, kind: "null"}, new(jsonschema.Schema)
 	switch value := value.(type) {
@@ -185,7 +202,7 @@ func allows(s *jsonschema.Schema, kind string) bool {
 	return with(kind) || kind == "integer" && with("number")
 }
 
-// holds checks every keyword of the reader for one case.
+// holds checks that every document of a case satisfies every keyword of r. A nil r always holds.
 func (c *jsonComparison) holds(r *jsonschema.Schema, w jsonCase) *compat.Conflict {
 	defer c.Leave()
 	switch {
@@ -229,6 +246,8 @@ func (c *jsonComparison) holdsForKind(r *jsonschema.Schema, w jsonCase) *compat.
 	return nil
 }
 
+// holdsValues checks the enum and const of r. They can hold only for a case with few values: a single value, null, or
+// the booleans.
 func (c *jsonComparison) holdsValues(r *jsonschema.Schema, w jsonCase) *compat.Conflict {
 	if r.Enum == nil && r.Const == nil {
 		return nil
@@ -260,7 +279,7 @@ func (c *jsonComparison) enum(e *jsonschema.Enum) map[string]bool {
 	return c.enums[e]
 }
 
-// valueKey returns a text that is the same for 1 and 1.0.
+// valueKey returns a value as JSON text, for comparisons. The numbers 1 and 1.0 get the same text.
 func (c *jsonComparison) valueKey(value any) string {
 	if number, ok := value.(json.Number); ok {
 		if n, ok := new(big.Rat).SetString(number.String()); ok && n.IsInt() {
@@ -272,7 +291,8 @@ func (c *jsonComparison) valueKey(value any) string {
 	return string(text)
 }
 
-// holdsOne returns the conflict of the branch that comes closest: one that allows the type.
+// holdsOne checks that at least one branch of an anyOf or oneOf holds, if there are branches. If none holds, it returns
+// the most helpful conflict: it prefers that of a branch which allows the type of the case.
 func (c *jsonComparison) holdsOne(branches conjunction, w jsonCase) (closest *compat.Conflict) {
 	for _, branch := range branches {
 		found := c.holds(branch, w)
@@ -286,6 +306,8 @@ func (c *jsonComparison) holdsOne(branches conjunction, w jsonCase) (closest *co
 	return closest
 }
 
+// holdsNot checks the reader's "not". That holds if the excluded schema does not allow the type of the case, or if the
+// writer has a "not" that excludes at least as much.
 func (c *jsonComparison) holdsNot(excluded *jsonschema.Schema, w jsonCase) *compat.Conflict {
 	if excluded == nil || !allows(excluded, w.kind) ||
 		w.some(func(s *jsonschema.Schema) bool { return s.Not != nil && c.accepts(s.Not, conjunction{excluded}) == nil }) {
@@ -294,7 +316,9 @@ func (c *jsonComparison) holdsNot(excluded *jsonschema.Schema, w jsonCase) *comp
 	return compat.Conflictf(`the reader's "not" may exclude what the writer allows`)
 }
 
-// holdsCondition needs the same condition in the writer, unless both outcomes hold anyway.
+// holdsCondition checks the reader's if, then and else. If the writer has an equivalent "if", the outcomes are compared
+// in pairs. Failing that, "then" must hold for the documents that match the reader's "if", and "else" for all
+// documents.
 func (c *jsonComparison) holdsCondition(r *jsonschema.Schema, w jsonCase) *compat.Conflict {
 	if r.If == nil || w.some(func(s *jsonschema.Schema) bool {
 		return s.If != nil && c.accepts(r.If, conjunction{s.If}) == nil && c.accepts(s.If, conjunction{r.If}) == nil &&
@@ -305,7 +329,7 @@ func (c *jsonComparison) holdsCondition(r *jsonschema.Schema, w jsonCase) *compa
 	return cmp.Or(c.holdsWith(r.Then, w, r.If), c.holds(r.Else, w))
 }
 
-// holdsWith is holds for those documents of a case that also match more schemas.
+// holdsWith is like holds, but only for those documents of the case that also match the schemas in more.
 func (c *jsonComparison) holdsWith(r *jsonschema.Schema, w jsonCase, more ...*jsonschema.Schema) *compat.Conflict {
 	kind := &jsonschema.Schema{Types: new(jsonschema.Types)}
 	kind.Types.Add(w.kind)
@@ -313,4 +337,6 @@ func (c *jsonComparison) holdsWith(r *jsonschema.Schema, w jsonCase, more ...*js
 	return c.acceptsChoices(r, all, choices)
 }
 
+// some reports whether f is true for any of the writer's schemas. One suffices, because the documents match all of
+// them.
 func (w jsonCase) some(f func(*jsonschema.Schema) bool) bool { return slices.ContainsFunc(w.all, f) }

@@ -22,7 +22,7 @@ const MaxSubschemas = 10_000
 type Definition struct {
 	syntax.Parsed
 	Root *jsonschema.Schema
-	// whole has root and the possible targets of its dynamic references. It is nil if they are unknown.
+	// whole has Root and the possible targets of its dynamic references. It is nil if those are unknown.
 	whole []*jsonschema.Schema
 }
 
@@ -54,7 +54,8 @@ func Define(text string, references []syntax.Reference) (*Definition, error) {
 	return &Definition{parsed, root, dynamic.resolve(compiler, root)}, nil
 }
 
-// limitedLoader counts every document that it loads, since many URLs can lead to one reference.
+// limitedLoader enforces the limits on references and subschemas. It counts a reference each time that it is loaded,
+// because many URLs can lead to the same reference, and each is compiled separately.
 type limitedLoader struct {
 	next              jsonschema.URLLoader
 	subschemas, loads int
@@ -88,8 +89,9 @@ func (l *limitedLoader) count(doc any) {
 	}
 }
 
-// pattern is a regular expression that is compiled only if a comparison needs it. Go's engine takes
-// linear time, but lacks some syntax. Such a pattern is compatible only with itself.
+// pattern is a regular expression that is compiled only if a comparison needs to evaluate it. That uses Go's engine,
+// which takes linear time but lacks some syntax. A pattern that Go cannot compile is compatible only with a pattern of
+// the same text.
 type pattern struct {
 	text     string
 	compiled func() (*jsondoc.Linear, error)
@@ -101,7 +103,7 @@ const (
 	maxCompiledPatternBytes = 16 << 20
 )
 
-// patterns has those of one schema.
+// patterns has the patterns of one schema, and counts the memory that they compile to.
 type patterns struct {
 	byText map[string]*pattern
 	bytes  atomic.Int64
@@ -132,7 +134,7 @@ func (p *pattern) MatchString(s string) bool {
 	return err == nil && re.MatchString(s)
 }
 
-// matches evaluates a pattern. sure is false if it cannot.
+// matches reports whether a pattern matches s. sure is false if the pattern cannot be evaluated.
 func (c *jsonComparison) matches(re jsonschema.Regexp, s string) (match, sure bool) {
 	p, ok := re.(*pattern)
 	if !ok || !c.Spend(1+len(s)*len(p.text)/16) {

@@ -11,10 +11,11 @@ import (
 	"github.com/iggykafka/gateway/internal/schemas/internal/syntax"
 )
 
-// The target of $dynamicRef or $recursiveRef can depend on the path by which a validator has come.
-// Usually it does not, and the reference is compared like $ref.
+// The target of a $dynamicRef or $recursiveRef can depend on the path by which a validator has reached it, and a
+// comparison cannot follow such a reference. But usually only one target is possible. This file finds those references,
+// and turns them into static ones.
 
-// maxDynamicParts limits the subschemas with dynamicKeywords. With more, none can be compared.
+// maxDynamicParts limits the subschemas with dynamicKeywords. In a schema with more, no dynamic reference is resolved.
 const maxDynamicParts = 500
 
 var (
@@ -58,14 +59,17 @@ func (f *dynamicFinder) search(doc any, path []string) {
 	}
 }
 
-// resolve turns each dynamic reference that has only one possible target into a member of allOf. It
-// returns the root and all schemas to which the others may lead, or nil if it does not know them.
+// resolve replaces each dynamic reference that has only one possible target with a member of allOf. It returns the
+// value of Definition.whole: the schemas to which the remaining dynamic references may lead, and the root. The result
+// is nil if the search for those schemas was given up.
 func (f *dynamicFinder) resolve(compiler *jsonschema.Compiler, root *jsonschema.Schema) []*jsonschema.Schema {
 	if f.tooMany {
 		return nil
 	}
 	var parts []*jsonschema.Schema
-	anchors := map[string]int{"meta": 2} // the metaschemas, which are built in, have several
+	// anchors counts the subschemas that declare each dynamic anchor. The built-in metaschemas, which the search does
+	// not see, declare "meta" several times.
+	anchors := map[string]int{"meta": 2}
 	for _, location := range slices.Sorted(slices.Values(f.locations)) {
 		if s, err := compiler.Compile(location); err == nil { // otherwise the root does not use it
 			parts = append(parts, s)
@@ -85,6 +89,7 @@ func (f *dynamicFinder) resolve(compiler *jsonschema.Compiler, root *jsonschema.
 	return append(parts, root)
 }
 
+// dynamicTarget returns the only possible target of a $dynamicRef. It returns nil if ref is nil, or may have several.
 func dynamicTarget(ref *jsonschema.DynamicRef, root *jsonschema.Schema, anchors map[string]int) *jsonschema.Schema {
 	switch {
 	case ref == nil:
@@ -96,6 +101,7 @@ func dynamicTarget(ref *jsonschema.DynamicRef, root *jsonschema.Schema, anchors 
 	return nil
 }
 
+// recursiveTarget is like dynamicTarget, for a $recursiveRef.
 func recursiveTarget(ref, root *jsonschema.Schema) *jsonschema.Schema {
 	switch {
 	case ref == nil || !ref.RecursiveAnchor:

@@ -10,15 +10,16 @@ import (
 	"github.com/iggykafka/gateway/internal/schemas/internal/compat"
 )
 
-// jsonEquality finds the parts of two JSON Schemas that differ at most in their annotations. Those
-// accept the same documents, even if they have keywords that cannot be compared.
+// jsonEquality decides whether two subschemas differ at most in their annotations, such as their descriptions. Such
+// subschemas accept the same documents, even if they have keywords that the comparison cannot reason about.
 //
-// It reads the library's fields by reflection, so that a keyword that the library adds counts. It
-// has a budget of its own, after which nothing is equal and the keywords decide.
+// It reads the fields of the library's Schema by reflection, so that it also covers keywords that the library adds
+// later. It has a budget of its own. Once that is exhausted, it finds no more equal pairs, and the comparison goes on
+// keyword by keyword.
 type jsonEquality struct {
 	compat.Budget
-	// whole is set if all of both schemas is compared, with its locations. Only then are dynamic
-	// references known to lead to equal parts.
+	// whole is set to compare two entire schemas, including their IDs, anchors and locations. Only then do equal
+	// dynamic references lead to equal subschemas. Without whole, a subschema with a dynamic reference is unequal.
 	whole bool
 	pairs compat.Verdicts[[2]*jsonschema.Schema]
 }
@@ -51,6 +52,7 @@ func (e *jsonEquality) equal(a, b *jsonschema.Schema) bool {
 	}) == nil
 }
 
+// values compares two values of a keyword.
 func (e *jsonEquality) values(x, y reflect.Value) bool {
 	switch {
 	case !x.IsValid() || !y.IsValid() || x.Type() != y.Type():
@@ -76,10 +78,11 @@ func (e *jsonEquality) values(x, y reflect.Value) bool {
 	return e.elements(x, y)
 }
 
+// elements compares two values of the same type by their elements or exported fields.
 func (e *jsonEquality) elements(x, y reflect.Value) bool {
 	same := true
 	switch x.Kind() {
-	case reflect.Func: // of a format, whose name is beside it
+	case reflect.Func: // only a format has a function, and its name is compared instead
 	case reflect.Pointer:
 		same = e.values(x.Elem(), y.Elem())
 	case reflect.Struct:
@@ -110,8 +113,8 @@ func byPattern(schemas map[jsonschema.Regexp]*jsonschema.Schema) map[string]*jso
 	return found
 }
 
-// evaluateAlike reports whether two schemas leave the same to their "unevaluated" keywords, apart
-// from the properties and items that they list themselves.
+// evaluateAlike reports whether two schemas evaluate the same properties and items, apart from those that they list
+// directly. What a schema does not evaluate is subject to its unevaluatedProperties or unevaluatedItems.
 func (e *jsonEquality) evaluateAlike(a, b *jsonschema.Schema) bool {
 	evaluating := func(s *jsonschema.Schema) *jsonschema.Schema {
 		return &jsonschema.Schema{

@@ -12,7 +12,8 @@ import (
 	"github.com/iggykafka/gateway/internal/schemas/internal/compat"
 )
 
-// This file compares the keywords of JSON Schema that apply to one type.
+// This file checks the reader's keywords that apply to one type: strings, numbers, arrays or objects. compare.go
+// explains the method, and what it means that a keyword of the reader r "holds" for a case w of the writer.
 
 func stricter(keyword string) *compat.Conflict {
 	return compat.Conflictf("the reader's %s is stricter than the writer's", keyword)
@@ -84,8 +85,8 @@ func subschema(keyword any) *jsonschema.Schema {
 	return s
 }
 
-// isSimple reports whether only a schema's own keywords evaluate items and properties. Its
-// "unevaluated" keywords then mean the same as the "additional" ones.
+// isSimple reports whether a schema applies no other schemas to the same value, and has no "contains". Only its own
+// keywords then evaluate items and properties, so its "unevaluated" keywords mean the same as the "additional" ones.
 func isSimple(s *jsonschema.Schema) bool {
 	return s.Ref == nil && s.If == nil && s.Contains == nil && !isDynamic(s) &&
 		len(s.AllOf)+len(s.AnyOf)+len(s.OneOf)+len(s.DependentSchemas)+len(s.Dependencies) == 0
@@ -103,6 +104,7 @@ func items(s *jsonschema.Schema) (first conjunction, rest *jsonschema.Schema) {
 	return first, rest
 }
 
+// item returns the schema for the array item at an index, or nil if that item may be anything.
 func item(s *jsonschema.Schema, i int) *jsonschema.Schema {
 	first, rest := items(s)
 	if i < len(first) {
@@ -160,8 +162,9 @@ func additional(s *jsonschema.Schema) *jsonschema.Schema {
 	return subschema(s.AdditionalProperties)
 }
 
-// property returns the schemas that apply to a property. With doubtful, it includes those that
-// depend on a pattern that cannot be evaluated.
+// property returns the subschemas of s that apply to the property with a name. If a pattern cannot be evaluated, it is
+// unknown whether some subschemas apply, and doubtful includes those. The safe choice is to include them for the
+// reader, and to leave them out for the writer.
 func (c *jsonComparison) property(s *jsonschema.Schema, name string, doubtful bool) conjunction {
 	found, allSure := withoutNil(conjunction{s.Properties[name]}), true
 	selected := len(found) > 0
@@ -178,6 +181,7 @@ func (c *jsonComparison) property(s *jsonschema.Schema, name string, doubtful bo
 	return withoutNil(found)
 }
 
+// patterns returns the patterns of a schema's patternProperties, sorted by their text.
 func (c *jsonComparison) patterns(s *jsonschema.Schema) []jsonschema.Regexp {
 	if !c.Spend(1+8*len(s.PatternProperties)) || len(s.PatternProperties) == 0 {
 		return nil
@@ -227,11 +231,13 @@ func (c *jsonComparison) holdsObject(r *jsonschema.Schema, w jsonCase) *compat.C
 		return stricter("propertyNames")
 	}
 	return cmp.Or(c.holdsUnlisted(r, w), c.holdsUnevaluated(r, w), c.holdsDependencies(r, w),
+		// holdsRange checks a pair of keywords such as minLength and maxLength, whose name is then "Length". bounds
+		// returns their values in a schema.
 		holdsRange("Properties", r, w, func(s *jsonschema.Schema) (_, _ *int) { return s.MinProperties, s.MaxProperties }))
 }
 
-// holdsUnderPattern reports whether read belongs to a pattern of r, and accepts what the writer allows
-// under the same pattern. It then does not matter which names the pattern matches.
+// holdsUnderPattern reports whether read is the subschema of one of r's patternProperties, and accepts what the writer
+// allows under the same pattern. It then does not matter which names the pattern matches.
 func (c *jsonComparison) holdsUnderPattern(r, read *jsonschema.Schema, w jsonCase) bool {
 	return slices.ContainsFunc(c.patterns(r), func(p jsonschema.Regexp) bool {
 		return r.PatternProperties[p] == read && w.some(func(s *jsonschema.Schema) bool {
@@ -241,7 +247,7 @@ func (c *jsonComparison) holdsUnderPattern(r, read *jsonschema.Schema, w jsonCas
 	})
 }
 
-// byText returns the patternProperties of a schema.
+// byText returns the patternProperties of a schema, keyed by the text of each pattern.
 func (c *jsonComparison) byText(s *jsonschema.Schema) map[string]*jsonschema.Schema {
 	if !c.Spend(1 + 8*len(s.PatternProperties)) {
 		return nil
@@ -249,7 +255,8 @@ func (c *jsonComparison) byText(s *jsonschema.Schema) map[string]*jsonschema.Sch
 	return byPattern(s.PatternProperties)
 }
 
-// holdsRequired checks that the writer requires some properties, or has them in also.
+// holdsRequired checks that the writer requires each of the named properties. also names more properties that are known
+// to be present.
 func (c *jsonComparison) holdsRequired(names []string, w jsonCase, also ...string) *compat.Conflict {
 	if len(names) == 0 {
 		return nil
@@ -269,9 +276,11 @@ func (c *jsonComparison) holdsRequired(names []string, w jsonCase, also ...strin
 	return nil
 }
 
-// holdsUnlisted compares the properties that no schema lists by name.
+// holdsUnlisted checks the reader's patternProperties and additionalProperties, for the properties that no schema lists
+// by name.
 func (c *jsonComparison) holdsUnlisted(r *jsonschema.Schema, w jsonCase) *compat.Conflict {
-	// acceptsAll compares with all that s allows, except under the patterns to skip.
+	// acceptsAll reports whether read accepts every value that s allows for an unlisted property. It ignores the
+	// patterns in skip.
 	acceptsAll := func(read, s *jsonschema.Schema, skip map[string]*jsonschema.Schema) bool {
 		for text, written := range c.byText(s) {
 			if skip[text] == nil && c.accepts(read, conjunction{written}) != nil {
@@ -297,8 +306,8 @@ func (c *jsonComparison) holdsUnlisted(r *jsonschema.Schema, w jsonCase) *compat
 	return nil
 }
 
-// holdsUnevaluated handles unevaluatedProperties beside other schemas for the object. The writer needs
-// the keyword too, and the reader must evaluate every property that the writer does.
+// holdsUnevaluated checks the reader's unevaluatedProperties, where that does not simply mean additionalProperties. The
+// writer needs the keyword too, at least as strict, and the reader must evaluate every property that the writer does.
 func (c *jsonComparison) holdsUnevaluated(r *jsonschema.Schema, w jsonCase) *compat.Conflict {
 	if r.UnevaluatedProperties == nil || r.AdditionalProperties != nil || isSimple(r) {
 		return nil
@@ -330,6 +339,8 @@ func dependency(s *jsonschema.Schema, name string) (required []string, schemas c
 	return slices.Concat(old, s.DependentRequired[name]), withoutNil(conjunction{subschema(s.Dependencies[name]), s.DependentSchemas[name]})
 }
 
+// holdsDependencies checks what the reader requires of an object if a certain property is present. For each such
+// property, it may assume what the writer's own dependencies then require.
 func (c *jsonComparison) holdsDependencies(r *jsonschema.Schema, w jsonCase) *compat.Conflict {
 	triggers := slices.Concat(slices.Sorted(maps.Keys(r.Dependencies)), slices.Sorted(maps.Keys(r.DependentRequired)), slices.Sorted(maps.Keys(r.DependentSchemas)))
 	for _, name := range triggers {

@@ -2,13 +2,15 @@ package jsonschema
 
 import "github.com/iggykafka/gateway/internal/schemas/internal/syntax"
 
-// Outline hashes the names in a text, which need not be valid.
+// Outline returns a cheap hash of the keys and strings in a schema's text, which need not be valid. See schemas.Outline
+// for its use.
 func Outline(text string) uint64 {
 	l := &syntax.Lexer{Rest: text}
 	return jsonOutline(l, l.Next(), 0)
 }
 
-// jsonOutline covers all keys and strings.
+// jsonOutline hashes the JSON value that begins with the token first. It adds up the hashes of members and items, so
+// that their order does not matter.
 func jsonOutline(l *syntax.Lexer, first string, depth int) (sum uint64) {
 	switch {
 	case depth > syntax.MaxSchemaDepth:

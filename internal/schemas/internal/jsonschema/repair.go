@@ -24,7 +24,8 @@ type repairer struct {
 	isMetaschema func(url string) bool
 }
 
-// repairDocument also names the registry's default draft, which is not the library's.
+// repairDocument repairs a document in place. If it names no draft, it gets draft 7, which is the default of
+// Confluent's registry but not that of the library.
 func (r repairer) repairDocument(doc any) {
 	root, ok := doc.(map[string]any)
 	if !ok {
@@ -37,9 +38,11 @@ func (r repairer) repairDocument(doc any) {
 	r.repair(root, !strings.Contains(dialect, "json-schema.org/draft-04/schema"))
 }
 
-// repair visits a schema or a list of them. A $ref can also lead below an unknown keyword, where an object
-// need not be a schema, and its keys may be names. So hasExamples says whether the key "examples" is certain
-// to be that keyword. It is false there, and in draft 4, which has no such keyword.
+// repair repairs a schema, or a list of schemas.
+//
+// It also descends below unknown keywords, because a $ref can lead there. But an object there need not be a schema, so
+// its key "examples" may be a mere name. hasExamples says that this key is certain to be the keyword. It is false below
+// an unknown keyword, and in draft 4, which has no such keyword.
 func (r repairer) repair(value any, hasExamples bool) {
 	switch value := value.(type) {
 	case []any:
@@ -145,7 +148,8 @@ func appendKey(key []byte, value any) []byte {
 	return append(key, "null"...)
 }
 
-// exactNumber writes equal numbers alike, such as 10, 10.0 and 1e1. It neither rounds nor expands them.
+// exactNumber returns the same text for equal numbers: 10, 10.0 and 1e1 all become 1e1. It neither rounds a number nor
+// expands its exponent.
 func exactNumber(n json.Number) string {
 	text, negative := strings.CutPrefix(strings.ToLower(n.String()), "-")
 	mantissa, exponent, hasExponent := strings.Cut(text, "e")

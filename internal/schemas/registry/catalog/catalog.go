@@ -5,6 +5,17 @@
 // they are read back, as they do on every other gateway.
 //
 // Stored text is never rewritten, and replay never validates it.
+//
+// The package uses these terms:
+//
+//   - The content of a schema is its text apart from the layout. Its meaning is what remains when a client library
+//     prints it in its own way. A registration compares contents, and a look-up compares meanings. See
+//     [schemas.Identity].
+//   - An outline is a cheap hash that rules out most stored schemas as a match, without parsing them.
+//   - A candidate is the schema of a request.
+//   - A live version is one that is not soft-deleted.
+//   - A variant is a version that was registered although the subject had one with the same meaning, for example to
+//     change a comment.
 package catalog
 
 import (
@@ -49,13 +60,15 @@ type Version struct {
 	Schema
 	Deleted bool `json:"deleted"`
 
-	// keys has every spelling of the record's key, because compaction compares bytes.
+	// keys has every spelling of the record's key that the topic has. Compaction compares bytes, so a permanent
+	// deletion needs a tombstone for each.
 	keys []string
-	// foreign is set if the version was imported or another registry wrote it. For Protobuf, whose text
-	// that registry may have changed, the record shows this by having no GUID, like those of Karapace.
+	// foreign is set if the version was imported, or another registry wrote it. That registry may have changed the text
+	// of a Protobuf schema, which look-ups must allow for. So the record of a foreign Protobuf version is written
+	// without a GUID, like those of Karapace, and a record without a GUID is read as foreign.
 	foreign bool
-	// variant is set if a look-up of the schema found another version when this one was registered.
-	// A variant takes over only those look-ups to which it is closer.
+	// variant is set if a look-up of the schema found another version when this one was registered. Look-ups keep
+	// finding that other version, unless their text is closer to the variant's.
 	variant bool
 	outline schemas.Outline
 	// identity is computed when it is first needed.
@@ -76,8 +89,8 @@ func (s Schema) withFixedLineEnds() Schema {
 	return s
 }
 
-// Catalog is the state of a registry. Only Apply modifies it, and any number of goroutines can use
-// it otherwise. Clone is cheap, so a reader's catalog never has to change.
+// Catalog is the state of a registry. Only Apply modifies it, and all other methods but Clone are safe for concurrent
+// use. Clone is cheap, so new records are applied to a clone, and a catalog that is being read never changes.
 type Catalog struct {
 	versions *btree.BTreeG[*Version]
 	index    *btree.BTreeG[indexed]
@@ -88,7 +101,8 @@ type Catalog struct {
 	Ignored struct{ OtherContext, Void, Unreadable int }
 }
 
-// indexed is a version under one of the keys that indexKeys returns.
+// indexed is an entry of Catalog.index, which finds versions by their ID, GUID or outline, or by a version that they
+// refer to. Each version has an entry for each of its indexKeys.
 type indexed struct {
 	key string
 	*Version
@@ -116,6 +130,7 @@ func (v *Version) indexKeys() []string {
 	return keys
 }
 
+// degree is that of the B-trees.
 const degree = 16
 
 // New returns an empty catalog.
@@ -166,6 +181,7 @@ func (c *Catalog) All(prefix string) iter.Seq[*Version] {
 	}
 }
 
+// under returns the versions that the index has under a key.
 func (c *Catalog) under(key string) iter.Seq[*Version] {
 	return func(yield func(*Version) bool) {
 		c.index.AscendGreaterOrEqual(indexed{key, new(Version)}, func(i indexed) bool { return i.key == key && yield(i.Version) })
@@ -228,7 +244,7 @@ func (c *Catalog) Version(subject string, number int, deleted bool) (*Version, e
 	return nil, Errorf(VersionNotFound, "Version %d not found.", number)
 }
 
-// sameReferences ignores their order.
+// sameReferences reports whether two lists have the same length, and b has every reference of a, in any order.
 func sameReferences(a, b []sr.SchemaReference) bool {
 	return len(a) == len(b) && !slices.ContainsFunc(a, func(r sr.SchemaReference) bool { return !slices.Contains(b, r) })
 }

@@ -9,15 +9,17 @@ import (
 	"github.com/iggykafka/gateway/internal/schemas"
 )
 
-// maxConflicts is how many conflicts are worth finding.
+// maxConflicts is the number of conflicts after which a check stops comparing more versions.
 const maxConflicts = 10
 
-// maxNameParses is how many stored schemas one request may parse in search of its invalid names.
+// maxNameParses is how many stored schemas one request may parse to find out whether its invalid names are in use.
 const maxNameParses = 20
 
-// Check returns why a schema cannot follow a version of a subject, at the subject's compatibility
-// level. With the version 0, it checks the versions that a registration would. Any valid schema can follow
-// the latest version of a subject that has none, because builds ask that before their first registration.
+// Check returns the reasons why a schema is incompatible with a version of a subject, at the subject's compatibility
+// level. With the version 0, it checks the versions that a registration would.
+//
+// If the version is Latest and the subject has no versions, any valid schema is compatible. Build tools ask that before
+// their first registration.
 func (c *Catalog) Check(ctx context.Context, subject string, version int, s Schema) ([]string, error) {
 	earlier := c.comparedVersions(subject)
 	if version > 0 || version == Latest && len(earlier) > 0 {
@@ -34,6 +36,8 @@ func (c *Catalog) Check(ctx context.Context, subject string, version int, s Sche
 	return c.conflicts(ctx, subject, updated, earlier)
 }
 
+// comparedVersions returns the versions with which a new one must be compatible: all live versions if the subject's
+// level is transitive, and otherwise the latest.
 func (c *Catalog) comparedVersions(subject string) []*Version {
 	versions := c.versionsOf(subject, false)
 	if strings.HasSuffix(c.Level(subject), "_TRANSITIVE") {
@@ -42,9 +46,11 @@ func (c *Catalog) comparedVersions(subject string) []*Version {
 	return versions[max(len(versions)-1, 0):]
 }
 
-// checkValid fails for a schema that must not be added to the registry. It allows the invalid names
-// that are in use. To change them would be incompatible, and some libraries accept them: with Avro 1.11
-// for Java, a connector may register each new table in a namespace with a hyphen.
+// checkValid fails for a schema that must not be added to the registry.
+//
+// It allows an invalid name if a stored schema has that name already. Correcting the name would be an incompatible
+// change, and some libraries accept such names. For example, with Avro 1.11 for Java, a connector may register each new
+// table in a namespace with a hyphen.
 func (c *Catalog) checkValid(subject string, s candidate) error {
 	d, err := s.define()
 	switch {
@@ -85,15 +91,18 @@ func (c *Catalog) addInvalidNames(names map[string]bool, v *Version) {
 	}
 }
 
-// restates reports whether a schema has the meaning of the latest version. It then adds no conflict, even
-// if that version has some from before the level became transitive. A refusal would return that version's
-// ID, and so discard the edit.
+// restates reports whether a schema has the meaning of the latest version, as after an edit of a comment.
+//
+// Such a schema is not compared with earlier versions, because it adds no conflict. The latest version may have
+// conflicts of its own, from before the level became transitive, but those are no reason to refuse the edit. Answering
+// with the ID of the latest version instead would discard the edit.
 func (c *Catalog) restates(ctx context.Context, s candidate, latest *Version) bool {
 	same, _ := c.findWithAlikeReferences(ctx, s, []*Version{latest}) // conflicts reports the errors
 	return same != nil
 }
 
-// conflicts fails if the schema is not valid, unless the registry has it already.
+// conflicts returns the reasons why a schema is incompatible with the earlier versions. It fails if the schema is
+// invalid, unless the registry has one with the same meaning already.
 func (c *Catalog) conflicts(ctx context.Context, subject string, s candidate, earlier []*Version) (found []string, err error) {
 	if flaw := c.checkValid(subject, s); flaw != nil {
 		if stored, err := c.closest(ctx, s, c.shareable(s), schemas.SameMeaning); stored == nil {
@@ -105,7 +114,7 @@ func (c *Catalog) conflicts(ctx context.Context, subject string, s candidate, ea
 		if level == "NONE" || len(found) >= maxConflicts || ctx.Err() != nil {
 			break
 		}
-		if same, _ := c.findWithAlikeReferences(ctx, s, []*Version{v}); same != nil { // its errors recur below
+		if same, _ := c.findWithAlikeReferences(ctx, s, []*Version{v}); same != nil { // s.define reports any error again
 			continue
 		}
 		updated, err := s.define()

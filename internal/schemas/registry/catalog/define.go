@@ -25,17 +25,19 @@ func (c *Catalog) Define(s Schema) (*schemas.Definition, error) {
 	if flaw == nil {
 		return d, nil
 	}
+	// The schema may be valid only with the references that Java's client chooses, which depend on their order. Flaw
+	// keeps such a schema from being registered, but one that is stored already stays usable.
 	if references, err := c.resolver(s).FirstListed(s.plain()); err == nil && len(references) > 1 {
 		if d, err := schemas.Parse(s.Type, s.Text, references); err == nil {
-			d.Flaw = flaw // so only a stored schema can depend on the order
+			d.Flaw = flaw
 			return d, nil
 		}
 	}
 	return nil, invalid(s, flaw)
 }
 
-// LargestSource returns the size in bytes, with references, of the largest among a schema and the
-// versions of a subject, which a request may have to parse too.
+// LargestSource returns the largest SourceSize among a schema and the versions of a subject. A request for that subject
+// may have to parse any of them.
 func (c *Catalog) LargestSource(subject string, s Schema) int {
 	largest := c.SourceSize(s)
 	for _, v := range c.versionsOf(subject, true) {
@@ -55,7 +57,7 @@ func (c *Catalog) SourceSize(s Schema) int {
 // Warning is [schemas.Readings.Warning] for a schema.
 func (c *Catalog) Warning(s Schema) string { return c.readings(s).Warning() }
 
-// readings may lack some references. Define reports those errors.
+// readings collects the references of a schema. It ignores errors, which Define reports, so some may be missing.
 func (c *Catalog) readings(s Schema) schemas.Readings {
 	readings, _ := c.resolver(s).Readings(s.plain())
 	return readings
@@ -75,14 +77,15 @@ func (c *Catalog) Serialized(s Schema) (string, error) {
 	return "", err
 }
 
-// Unparsed is a version that another registry has accepted, and the error of Define for it.
+// Unparsed is a stored version that this registry cannot parse, although another registry has accepted it. Err is the
+// error of Define.
 type Unparsed struct {
 	*Version
 	Err error
 }
 
-// Unparsed returns the newest such version of each subject, except for deleted ones. It parses the
-// whole registry. If ctx ends first, it returns those that it has found with the error.
+// Unparsed returns, for each subject, the newest live version that cannot be parsed, if there is one. It parses the
+// whole registry. If ctx ends first, it returns the versions found so far, and the error.
 func (c *Catalog) Unparsed(ctx context.Context) (found []Unparsed, _ error) {
 	byID := map[int]error{}
 	for v := range c.All("") {
@@ -114,6 +117,7 @@ func (s Schema) plain() sr.Schema {
 	return sr.Schema{Type: s.Type, Schema: s.Text, References: s.References}
 }
 
+// resolver finds the references of root in the catalog, including soft-deleted versions.
 func (c *Catalog) resolver(root Schema) schemas.Resolver {
 	return func(ref sr.SchemaReference) (sr.Schema, error) {
 		v, err := c.referenced(root, ref, true)
@@ -126,6 +130,7 @@ func (c *Catalog) resolver(root Schema) schemas.Resolver {
 
 var errManyReferences = Errorf(TooLarge, "The schema has more than %d references.", schemas.MaxReferences)
 
+// referenced returns the version that a reference of the schema from names. deleted allows a soft-deleted version.
 func (c *Catalog) referenced(from Schema, ref sr.SchemaReference, deleted bool) (*Version, error) {
 	v, err := c.Version(inDefaultContext(ref.Subject), ref.Version, deleted)
 	switch {

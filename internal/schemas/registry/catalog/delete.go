@@ -42,9 +42,10 @@ func (c *Catalog) DeleteVersion(subject string, number int, permanent bool) (*Ve
 	return v, []Record{v.softDeleted().record()}, c.checkUnreferenced([]*Version{v})
 }
 
-// checkUnreferenced fails if a version that remains needs one of a subject's versions. Against a
-// permanent deletion, soft-deleted referrers count too: their IDs are still readable, and would
-// change their meaning if the version's number went to another schema.
+// checkUnreferenced fails if one of the versions to delete, which are sorted, is referred to by a version that stays.
+//
+// A soft-deleted referrer does not prevent a soft deletion, but it prevents a permanent one. The referrer's ID is still
+// readable, and would change its meaning if the deleted version's number went to another schema.
 func (c *Catalog) checkUnreferenced(versions []*Version) error {
 	for _, v := range versions {
 		for referrer := range c.Referrers(v) {

@@ -15,7 +15,8 @@ import (
 	"github.com/iggykafka/gateway/internal/schemas"
 )
 
-// candidate is the schema of a request. It is parsed only if its text is not known.
+// candidate is the schema of a request. Its functions parse it on first use and keep the result, so a request whose
+// text is stored already may need no parsing.
 type candidate struct {
 	Schema
 	define    func() (*schemas.Definition, error)
@@ -58,13 +59,13 @@ func (c *Catalog) candidate(s Schema) (candidate, error) {
 	}, nil
 }
 
-// find returns the one of some versions that has the schema's meaning, or nil. If none has it, it fails
-// for a schema that cannot be parsed.
+// find returns the version in among that has the schema's meaning. If there is none, it returns nil, with an error if
+// the schema cannot be parsed.
 func (c *Catalog) find(ctx context.Context, s candidate, among iter.Seq[*Version]) (*Version, error) {
 	return c.closestValid(ctx, s, s.similar(among))
 }
 
-// closestValid is find for versions whose references are known to match.
+// closestValid is like find, for versions whose references are known to match those of the schema.
 func (c *Catalog) closestValid(ctx context.Context, s candidate, among []*Version) (*Version, error) {
 	v, err := c.closest(ctx, s, among, schemas.Reprinted)
 	if v == nil && err == nil {
@@ -73,7 +74,8 @@ func (c *Catalog) closestValid(ctx context.Context, s candidate, among []*Versio
 	return v, err
 }
 
-// shareable returns the similar versions of all subjects whose ID and text a new version may share.
+// shareable returns the similar versions of all subjects whose ID and text a new version may share. That excludes
+// versions with metadata or rules.
 func (c *Catalog) shareable(s candidate) []*Version {
 	return slices.DeleteFunc(s.similar(c.under(outlineKey(s.outline))), func(v *Version) bool { return v.Metadata != nil || v.RuleSet != nil })
 }
@@ -82,14 +84,17 @@ func (c *Catalog) shareable(s candidate) []*Version {
 func (s candidate) similar(among iter.Seq[*Version]) (similar []*Version) {
 	for v := range among {
 		if v.Type == s.Type && v.outline == s.outline && sameReferences(v.References, s.References) {
+			// similar returns the versions that may match the schema, because they have its format, outline and
+			// references. It parses nothing.
 			similar = append(similar, v)
 		}
 	}
 	return similar
 }
 
-// encodedAlike leaves out the similar versions whose references would give the schema other encodings.
-// Their order does that if an Avro schema reaches several versions of one type.
+// encodedAlike drops the similar versions whose records would be encoded differently from the schema's. Similar
+// versions may list the same references in another order. If an Avro schema reaches several versions of one type, that
+// order decides which version a library uses: see [schemas.Readings].
 func (c *Catalog) encodedAlike(ctx context.Context, s candidate, among []*Version) []*Version {
 	if s.Type != sr.TypeAvro || len(s.References) == 0 {
 		return among
@@ -122,9 +127,10 @@ func (s candidate) withSameText(among []*Version) *Version {
 	return nil
 }
 
-// withSameContent returns one of the similar versions that loses nothing of the schema, or nil.
+// withSameContent returns one of the similar versions that has the schema's content, or nil.
 func (c *Catalog) withSameContent(ctx context.Context, s candidate, among []*Version) (*Version, error) {
-	// A version that repeats one reference is similar to a schema with any other in its place.
+	// similar has compared the references in one direction only, in which a version with [A, A] matches a schema with
+	// [A, B]. So compare them in the other direction too.
 	among = slices.DeleteFunc(slices.Clone(among), func(v *Version) bool { return !sameReferences(s.References, v.References) })
 	among = c.encodedAlike(ctx, s, among)
 	if v := s.withSameText(among); v != nil {
@@ -139,7 +145,8 @@ func (c *Catalog) withSameContent(ctx context.Context, s candidate, among []*Ver
 	return c.breakTie(ctx, s, same)
 }
 
-// closest returns the version that is most like the schema, or nil if none reaches least.
+// closest returns the version that is most like the schema, or nil if none has a likeness of at least least. Only a
+// foreign version can match as a reprint by Karapace.
 func (c *Catalog) closest(ctx context.Context, s candidate, among []*Version, least schemas.Likeness) (*Version, error) {
 	among = c.encodedAlike(ctx, s, among)
 	if v := s.withSameText(among); v != nil {
@@ -162,8 +169,11 @@ func (c *Catalog) closest(ctx context.Context, s candidate, among []*Version, le
 	return c.breakTie(ctx, s, best)
 }
 
-// breakTie chooses among versions that are equally like the schema, and have the newest first. It takes
-// the newest that is no variant, unless the text of a later variant is closer. It returns nil for none.
+// breakTie chooses among versions that are equally like the schema. tied has the newest first, and may be empty, in
+// which case the result is nil.
+//
+// It takes the newest version that is not a variant, unless a variant that came after it is closer to the schema's
+// text.
 func (c *Catalog) breakTie(ctx context.Context, s candidate, tied []*Version) (best *Version, _ error) {
 	if err := ctx.Err(); err != nil || len(tied) == 0 {
 		return nil, err
@@ -189,7 +199,7 @@ func (c *Catalog) breakTie(ctx context.Context, s candidate, tied []*Version) (b
 	return best, nil
 }
 
-// content is that of the source code, even for a descriptor.
+// content returns the content of the schema. For a Protobuf descriptor, that is the content of its source code.
 func (s candidate) content() schemas.Content {
 	if d, err := s.define(); err == nil {
 		return schemas.ContentOf(s.Type, d.Text)
@@ -197,7 +207,8 @@ func (s candidate) content() schemas.Content {
 	return schemas.ContentOf(s.Type, s.Text)
 }
 
-// identities stops early if ctx ends. The identities so far are then kept for the next attempt.
+// identities yields each version with its identity. It stops early if ctx ends. The versions cache their identities, so
+// a request that is repeated after a timeout gets further.
 func (c *Catalog) identities(ctx context.Context, versions []*Version) iter.Seq2[*Version, *schemas.Identity] {
 	return func(yield func(*Version, *schemas.Identity) bool) {
 		byGUID := map[string]*schemas.Identity{} // many subjects can share a schema
@@ -215,6 +226,7 @@ func (c *Catalog) identities(ctx context.Context, versions []*Version) iter.Seq2
 	}
 }
 
+// identityOf returns the identity of a stored version, and caches it there.
 func (c *Catalog) identityOf(v *Version) *schemas.Identity {
 	if known := v.identity.Load(); known != nil {
 		return known

@@ -12,16 +12,17 @@ import (
 	"github.com/iggykafka/gateway/internal/schemas"
 )
 
-// An ID never names two schemas. The versions alone cannot ensure that, because compaction removes
-// those that were deleted permanently, and a copy of the topic may lack the last ones. So the topic
-// has two more kinds of records:
+// An ID must never name two schemas. The stored versions alone cannot ensure that: compaction removes those that were
+// deleted permanently, and a copy of the topic may lack the last ones. So the topic has two more kinds of records:
 //
-//   - Every batch ends with a mark, which has the highest ID so far and the topic's UUID. A log that
-//     does not end with a mark of its own is a copy, or another registry's. It skips a margin of IDs.
-//   - An ID whose last version is deleted permanently is retired, so that no import can reuse it.
+//   - Every batch ends with a mark, which has the highest ID so far and the topic's UUID. If a log does not end with a
+//     mark of its own UUID, it is a copy, or another registry has written to it. Clients may then use IDs that the log
+//     lacks, so the store skips a margin of IDs.
+//   - When the last version with an ID is deleted permanently, a record retires the ID, so that no import can give it
+//     to another schema.
 //
-// Other registries ignore both, because their key type is NOOP. The order of the keys' fields keeps
-// those registries' own NOOP records from replacing them in a compaction.
+// Other registries ignore both kinds, because their key type is NOOP. Those registries write NOOP records too, but with
+// the key's fields in another order, so compaction never replaces these records with theirs.
 
 const (
 	// CopyMargin is the number of IDs that a copy of another registry may lack.
@@ -30,15 +31,18 @@ const (
 	// single lost write may have skipped or imported many IDs.
 	MinReplicaMargin = 1_000_000
 
-	// An imported ID above outliersAbove would leave too few after it. The sequence of new IDs stays
-	// where it is, and steps over such an outlier if it ever gets there. It ends with lastID.
+	// An outlier is an imported ID so high that continuing after it would leave too few IDs: see isOutlier. The
+	// sequence of new IDs stays where it is, and steps over the outlier if it ever gets there. lastID ends the
+	// sequence.
 	outliersAbove = schemas.MaxSequentialID
 	lastID        = 2_100_000_000
 )
 
-// ReplicaMargin returns the number of IDs that a copy of a gateway's registry skips. It differs
-// between topics. With a fixed margin, a copy that lacks just its source's own skip of that margin
-// would assign the very same IDs.
+// ReplicaMargin returns the number of IDs that a copy of a gateway's registry skips: between one and two million,
+// depending on the topic.
+//
+// A fixed margin would not do. Suppose that the source skips from ID 50 by the margin, and assigns the IDs after that.
+// A copy that lacks those writes would skip from 50 by the same margin, and assign the very same IDs.
 func ReplicaMargin(topic uuid.UUID) int {
 	return MinReplicaMargin + int(crc32.ChecksumIEEE(topic[:])%MinReplicaMargin)
 }
@@ -62,10 +66,11 @@ func (r retiredID) record() Record {
 	return Record{fmt.Appendf(nil, `%s%d"}`, retiredPrefix, r.ID), encode(r)}
 }
 
+// ids tracks which IDs may no longer be assigned.
 type ids struct {
 	highest  int
-	markedBy uuid.UUID
-	marked   bool // the log has a mark, though perhaps not at its end
+	markedBy uuid.UUID // the topic in the mark that ends the log, or zero if no mark ends it
+	marked   bool      // the log has a mark, though perhaps not at its end
 	retired  *btree.BTreeG[retiredID]
 }
 
@@ -83,7 +88,8 @@ func (i *ids) apply(r Record) {
 
 func (i *ids) applyMark(m mark) {
 	i.marked = true
-	if m.HighestID > lastID { // release 0.7.0 has counted an outlier, so the true count is unknown, as in a copy
+	// Release 0.7.0 counted outliers in its marks. Such a mark hides the true highest ID, so treat the log as a copy.
+	if m.HighestID > lastID {
 		i.markedBy = uuid.Nil
 		return
 	}
@@ -98,6 +104,8 @@ func (i *ids) use(id int) {
 	}
 }
 
+// isOutlier reports whether an ID is above outliersAbove and more than CopyMargin ahead of the sequence, or above
+// lastID.
 func (i *ids) isOutlier(id int) bool {
 	return id > min(max(outliersAbove, i.highest+CopyMargin), lastID)
 }
@@ -111,7 +119,7 @@ func (c *Catalog) HighestID() int { return c.ids.highest }
 // MarkedBy reports whether the log ends with a mark that was written to the topic with this UUID.
 func (c *Catalog) MarkedBy(topic uuid.UUID) bool { return topic != uuid.Nil && c.ids.markedBy == topic }
 
-// Mark returns the record that must end a batch for the topic. c must have the batch's other records.
+// Mark returns the record that must end a batch for the topic. The batch's other records must have been applied to c.
 func (c *Catalog) Mark(topic uuid.UUID) Record {
 	return Record{[]byte(markKey), encode(mark{c.ids.highest, topic})}
 }
@@ -121,7 +129,8 @@ func SkipTo(highest int) Record {
 	return Record{[]byte(markKey), encode(mark{HighestID: min(highest, lastID)})}
 }
 
-// Skip leaves out the count IDs that follow an ID, and returns the new result of HighestID.
+// Skip returns the record that leaves out the count IDs after a given ID, and the highest ID that results. If after is
+// negative or an outlier, the count starts at the current highest ID.
 func (c *Catalog) Skip(after, count int) (int, []Record, error) {
 	if after < 0 || c.ids.isOutlier(after) {
 		after = c.ids.highest

@@ -10,7 +10,8 @@ import (
 	"github.com/iggykafka/gateway/internal/schemas"
 )
 
-// Lookup returns the version of a subject that is closest to the schema, of those with its meaning.
+// Lookup returns the version of a subject that has the schema's meaning. Of several, it returns the closest. deleted
+// includes the soft-deleted versions.
 func (c *Catalog) Lookup(ctx context.Context, subject string, s Schema, deleted bool) (*Version, error) {
 	versions, err := c.Versions(subject, deleted)
 	if err != nil {
@@ -24,13 +25,12 @@ func (c *Catalog) Lookup(ctx context.Context, subject string, s Schema, deleted 
 	return c.lookupAmong(ctx, s, fixed, versions)
 }
 
-// superseded returns the version that a look-up of the schema finds, if the subject's latest version
-// does not match the schema too. Otherwise it returns nil. Its arguments are those of lookupAmong.
+// superseded returns the older version that a look-up of the schema finds, provided that the subject's latest version
+// does not match too. Otherwise it returns nil. Its arguments are those of lookupAmong.
 //
-// Such a registration comes from an application that was built before the latest version, and whose
-// library prints the schema in its own way. As a new version, it would take the subject backwards:
-// serializers that use the latest version would drop the newer fields, and later changes would be
-// checked against a schema without them.
+// A registration of such a schema comes from an application that was built before the latest version, and whose library
+// prints the schema in its own way. As a new version, it would take the subject backwards: serializers that use the
+// latest version would drop the newer fields, and later changes would be checked against a schema without them.
 func (c *Catalog) superseded(ctx context.Context, s Schema, fixed candidate, versions []*Version) *Version {
 	if len(versions) < 2 {
 		return nil
@@ -45,14 +45,15 @@ func (c *Catalog) superseded(ctx context.Context, s Schema, fixed candidate, ver
 	return found
 }
 
-// lookupAmong is Lookup for some versions, which have the newest first. fixed is s with its line ends
-// fixed. The steps of a request share it, so that they parse the schema only once.
+// lookupAmong is Lookup among some versions, which have the newest first. s is the schema as it was sent. fixed is its
+// candidate after schemas.FixLineEnds, which the steps of a request share, so that it is parsed only once.
 func (c *Catalog) lookupAmong(ctx context.Context, s Schema, fixed candidate, versions []*Version) (*Version, error) {
 	v, err := c.search(ctx, fixed, versions)
 	if fixed.Text == s.Text || v != nil && v.variant {
 		return v, err
 	}
-	// A text that was stored with such line ends keeps its ID, until it is registered again.
+	// The request has line ends that needed fixing. A version that was stored with such line ends takes precedence, so
+	// that its clients keep their ID. That ends once the schema is registered again, which adds the variant above.
 	unfixed := slices.DeleteFunc(slices.Clone(versions), func(v *Version) bool { return schemas.FixLineEnds(v.Text) == v.Text })
 	if asSent, err := c.candidate(s); err == nil {
 		if old, _ := c.search(ctx, asSent, unfixed); old != nil {
@@ -62,7 +63,8 @@ func (c *Catalog) lookupAmong(ctx context.Context, s Schema, fixed candidate, ve
 	return v, cmp.Or(ctx.Err(), err)
 }
 
-// search widens the match until it finds one of some versions, which have the newest first.
+// search looks for the schema among some versions, which have the newest first. It tries those with the same references
+// first. Then it tries equivalent references or, for Avro without references, the origin of a generated class.
 func (c *Catalog) search(ctx context.Context, wanted candidate, versions []*Version) (*Version, error) {
 	v, err := c.find(ctx, wanted, slices.Values(versions))
 	switch {
@@ -78,8 +80,8 @@ func (c *Catalog) search(ctx context.Context, wanted candidate, versions []*Vers
 	return nil, cmp.Or(ctx.Err(), err, Errorf(SchemaNotFound, "Schema not found."))
 }
 
-// findOrigin finds the Avro schema from which a class was generated, although the class includes the
-// referenced types and may name Java's string type.
+// findOrigin finds the Avro schema from which a Java class was generated. s is the schema in the class, which differs
+// from its origin: it includes the referenced types, and may name Java's string type.
 func (c *Catalog) findOrigin(ctx context.Context, s candidate, among []*Version) (*Version, error) {
 	origins := slices.DeleteFunc(slices.Clone(among), func(v *Version) bool {
 		return v.Type != s.Type || len(v.References) == 0 && v.outline != s.outline
@@ -88,8 +90,8 @@ func (c *Catalog) findOrigin(ctx context.Context, s candidate, among []*Version)
 	if v == nil || !c.isAmbiguous(v) {
 		return v, err
 	}
-	// A class from before an ambiguous version may have Java's reading of it. It keeps the ID of its own
-	// version, with which every library reads its records correctly.
+	// v is ambiguous: libraries read it differently. The class may have been generated from an earlier version that
+	// equals Java's reading of v. Prefer such a version, because with its ID every library reads the records correctly.
 	origins = slices.DeleteFunc(origins, func(other *Version) bool {
 		return ctx.Err() != nil || s.identify().Likeness(c.identityOf(other)) < schemas.Generated || c.isAmbiguous(other)
 	})
@@ -117,12 +119,15 @@ func (c *Catalog) findWithAlikeReferences(ctx context.Context, s candidate, amon
 	return c.closestValid(ctx, s, similar)
 }
 
-// referenceMatcher compares each pair of versions once, however many paths lead to it.
+// referenceMatcher decides whether the references of two schemas have the same meaning. It compares each pair of
+// versions once, however many paths lead to it.
 type referenceMatcher struct {
 	catalog *Catalog
 	known   map[[2]*Version]bool
 }
 
+// referAlike reports whether each reference of a has a counterpart in b, with the same name and subject, whose version
+// is alike.
 func (m referenceMatcher) referAlike(ctx context.Context, a, b Schema) bool {
 	if len(a.References) != len(b.References) {
 		return false
@@ -141,13 +146,14 @@ func (m referenceMatcher) referAlike(ctx context.Context, a, b Schema) bool {
 	return true
 }
 
+// alike reports whether two versions have the same meaning, and so do their references.
 func (m referenceMatcher) alike(ctx context.Context, a, b *Version) bool {
 	if a == b {
 		return true
 	}
 	pair := [2]*Version{a, b}
 	if _, ok := m.known[pair]; !ok {
-		m.known[pair] = false // inherited references may form a cycle
+		m.known[pair] = false // ends a cycle, which references from another registry may form
 		m.known[pair] = a.outline == b.outline && m.sameMeaning(a, b) && m.referAlike(ctx, a.Schema, b.Schema)
 	}
 	return m.known[pair]

@@ -26,13 +26,15 @@ const (
 	noopKey          = "NOOP"
 )
 
-// key has its fields in the order in which Confluent's registry and Karapace write them.
+// key is the key of a record. Its fields are in the order in which Confluent's registry and Karapace write them,
+// because compaction compares the bytes of keys.
 type key struct {
 	Type    string  `json:"keytype"`
 	Subject *string `json:"subject"`
 	Version int     `json:"version,omitempty"`
 	Magic   int     `json:"magic"`
-	// Seq is Redpanda's. A record that is not at this offset has lost a race, and is void.
+	// Seq is written by Redpanda's registry, and is the offset at which it expected the record to land. A record at
+	// another offset has lost a race with another writer, and is void.
 	Seq *int64 `json:"seq,omitempty"`
 }
 
@@ -59,7 +61,7 @@ func (v *Version) record() Record {
 	return Record{encode(key{Type: schemaKey, Subject: &v.Subject, Version: v.Version, Magic: 1}), encode(stored)}
 }
 
-// subjectDeletion soft-deletes a subject's versions up to one.
+// subjectDeletion is the value of a record that soft-deletes a subject's versions, up to and including Version.
 type subjectDeletion struct {
 	Subject string `json:"subject"`
 	Version int    `json:"version"`
@@ -72,6 +74,7 @@ func tombstones(keys []string) (records []Record) {
 	return records
 }
 
+// withKey returns keys with k added, unless it is there. It does not modify keys, which other catalogs share.
 func withKey(keys []string, k []byte) []string {
 	if slices.Contains(keys, string(k)) {
 		return keys
@@ -99,7 +102,8 @@ func (c *Catalog) Apply(offset int64, r Record) {
 	case k.Seq != nil && *k.Seq != offset && len(r.Value) > 0:
 		c.Ignored.Void++
 		var v Version
-		if json.Unmarshal(r.Value, &v) == nil { // it may only seem void, in a copy with other offsets
+		// In a copy with other offsets, a valid record seems void too. Its ID may be in use, so never assign it again.
+		if json.Unmarshal(r.Value, &v) == nil {
 			c.ids.use(v.ID)
 		}
 	case k.Type == schemaKey:
@@ -120,6 +124,7 @@ func (c *Catalog) Apply(offset int64, r Record) {
 	}
 }
 
+// applyVersion stores or, for a tombstone, purges a version. at has only the subject and number from the record's key.
 func (c *Catalog) applyVersion(at *Version, r Record) error {
 	old, exists := c.versions.Get(at)
 	if len(r.Value) == 0 {

@@ -34,7 +34,8 @@ type Registration struct {
 // IsImport reports whether the request chooses its ID, or has to.
 func (r Registration) IsImport() bool { return r.ID > 0 || r.Import }
 
-// schema returns what to register. An import keeps its text, because records have its ID.
+// schema returns the schema to register. An import keeps its line ends, because existing records refer to that very
+// text by its ID.
 func (r Registration) schema() Schema {
 	if r.IsImport() {
 		return r.Schema
@@ -42,8 +43,8 @@ func (r Registration) schema() Schema {
 	return r.withFixedLineEnds()
 }
 
-// Registered returns the version that makes a registration unnecessary, or nil. A serializer registers
-// its schema whenever it starts, and that works in every mode. The version has the same content, unless
+// Registered returns the existing version that makes a registration unnecessary, or nil. A serializer registers its
+// schema whenever it starts, and that has to work even in read-only mode. The version has the schema's content, unless
 // superseded is set: then it is an older version with the same meaning.
 func (c *Catalog) Registered(ctx context.Context, subject string, r Registration) (v *Version, superseded bool) {
 	s, err := c.candidate(r.schema())
@@ -170,10 +171,10 @@ func (c *Catalog) admit(ctx context.Context, v *Version, s candidate) error {
 	return err
 }
 
-// findShared returns a version of any subject whose ID and text the new version v shares, or nil.
+// findShared returns a version of any subject whose ID and text the new version v shares, or nil if v needs a new ID.
 //
-// A schema that is not valid cannot get an ID of its own. If the registry has inherited one with its
-// meaning, it shares that one's rather than being refused, but only once in each subject.
+// An invalid schema cannot get a new ID. But if the registry has inherited a schema with the same meaning, v shares the
+// ID of that schema instead of being refused. This is allowed only once in each subject, so not for a variant.
 func (c *Catalog) findShared(ctx context.Context, v *Version, s candidate) (*Version, error) {
 	shareable := c.shareable(s)
 	same, err := c.withSameContent(ctx, s, shareable)
@@ -184,11 +185,12 @@ func (c *Catalog) findShared(ctx context.Context, v *Version, s candidate) (*Ver
 	if flaw == nil || v.variant {
 		return nil, flaw
 	}
-	return c.closest(ctx, s, shareable, schemas.SameMeaning) // conflicts has found one
+	return c.closest(ctx, s, shareable, schemas.SameMeaning) // conflicts would have failed if there were none
 }
 
-// admitImport checks an imported version, and returns the existing one if it has been imported
-// before. It checks neither compatibility nor flaws, but never lets an ID or a version change its schema.
+// admitImport checks an imported version, and sets its text. If the version has been imported before, it returns the
+// existing one. numbered says whether the request has chosen the version's number. It checks neither compatibility nor
+// validity, but never lets an ID or a version change its schema.
 func (c *Catalog) admitImport(ctx context.Context, v *Version, s candidate, numbered bool) (existing *Version, err error) {
 	owner := First(c.WithID(v.ID))
 	if owner != nil {
@@ -222,8 +224,8 @@ func (c *Catalog) admitImport(ctx context.Context, v *Version, s candidate, numb
 	return nil, nil
 }
 
-// importedText returns the text to store. It keeps a schema that the parser refuses, because another
-// registry has accepted it, and records have its ID.
+// importedText returns the text to store for an import. It accepts even a schema that the parser refuses, because
+// another registry has accepted it, and records have its ID.
 func importedText(s candidate) (string, error) {
 	d, err := s.define()
 	if refusal, ok := errors.AsType[*Error](err); ok && refusal.Code == InvalidSchema && (s.Type == sr.TypeProtobuf || json.Valid([]byte(s.Text))) {
@@ -238,8 +240,10 @@ func importedText(s candidate) (string, error) {
 	return s.Text, nil
 }
 
-// registeredText returns the text with a GUID, if a registration of the schema or of its Protobuf descriptor
-// would store that text. An import must then store it too, because records may have the GUID.
+// registeredText helps to restore a retired ID, of whose schema only the GUID is left. That GUID is a hash of the text
+// as it was stored, which a registration may have normalized. So registeredText computes what a registration of s, or
+// of its Protobuf descriptor, would store, and returns the text that has the GUID. The import must store that very
+// text, because records may carry the GUID.
 func (c *Catalog) registeredText(s Schema, guid string) (string, bool) {
 	s = s.withFixedLineEnds()
 	forms := []string{s.Text}

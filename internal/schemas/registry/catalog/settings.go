@@ -78,6 +78,7 @@ func (c *Catalog) applySetting(s setting, r Record) error {
 	return nil
 }
 
+// store returns the record that sets a config or a mode.
 func (c *Catalog) store(kind, subject string, fields Fields) ([]Record, error) {
 	if _, exists := c.setting(kind, subject); !exists && c.settings.Len() >= maxSettings {
 		return nil, Errorf(NotPermitted, "The registry has its limit of %d configs and modes.", maxSettings)
@@ -89,7 +90,7 @@ func (c *Catalog) store(kind, subject string, fields Fields) ([]Record, error) {
 	return []Record{{encode(k), encode(fields)}}, nil
 }
 
-// effective returns a field of a subject, or else of the registry.
+// effective returns a field of a subject's config or mode. If the subject lacks it, it returns that of the registry.
 func (c *Catalog) effective(kind, subject, field string) string {
 	own, _ := c.setting(kind, subject)
 	global, _ := c.setting(kind, "")
@@ -158,7 +159,8 @@ func (c *Catalog) SetConfig(subject string, request Fields) ([]Record, error) {
 		}
 		fields[LevelField] = encode(level)
 	}
-	if value := string(request["normalize"]); value == "true" || value == "false" { // schemas are always compared in their parsed form
+	// The field normalize is stored but has no effect, because schemas are always compared in their parsed form.
+	if value := string(request["normalize"]); value == "true" || value == "false" {
 		fields["normalize"] = request["normalize"]
 	}
 	if err := c.checkWritable(subject); err != nil || len(fields)+len(old.fields) == 0 {

@@ -17,16 +17,16 @@ import (
 
 var errOwned = fmt.Errorf("%w: %s belongs to the gateway's schema registry", backend.ErrInternalTopic, TopicName)
 
-// guard keeps clients from changing the topic while the registry may write to it. Another registry
-// would not honor the condition of its appends, and would assign the same IDs.
+// guard keeps Kafka clients from changing the topic while the registry may write to it. Such a client could be another
+// registry. It would append without the condition that this one relies on, and the two would assign the same IDs.
 type guard struct {
 	backend.Backend
 	log      *zap.Logger
 	warnings rate.Sometimes
 }
 
-// Guard returns a backend that protects the topic. It is no Produce middleware, because that would
-// turn off imports into every mirror.
+// Guard returns a backend that protects the topic. It wraps the backend instead of the Produce handler, because any
+// Produce middleware turns off imports into all mirrors.
 func Guard(inner backend.Backend, log *zap.Logger) backend.Backend {
 	return &guard{inner, log, rate.Sometimes{Interval: time.Minute}}
 }
@@ -50,7 +50,8 @@ func (g *guard) RangeReader(self backend.Logs) rangelog.Reader {
 	return rangelog.Of(g.Backend)
 }
 
-// owns leaves the errors of an unknown topic or a failed store to the call that follows.
+// owns reports whether id is the protected topic. If the topic cannot be looked up, owns returns false, and leaves it
+// to the guarded call to report the error.
 func (g *guard) owns(ctx context.Context, id uuid.UUID) bool {
 	t, err := g.TopicByID(ctx, id)
 	return err == nil && g.protects(t)
@@ -66,7 +67,7 @@ func IsProtected(b backend.Backend, t backend.Topic) bool {
 	return guarded && g.protects(t)
 }
 
-// refusal also logs the reason, which Kafka's error code does not convey.
+// refusal returns the error for a refused change. It also logs the reason, which Kafka's error code does not convey.
 func (g *guard) refusal() error {
 	g.warnings.Do(func() {
 		g.log.Warn("a client may not change " + TopicName + ", because the gateway's schema registry writes to it; " +
@@ -104,9 +105,8 @@ func (g *guard) DeleteRecords(ctx context.Context, p backend.Partition, before i
 	return g.Backend.DeleteRecords(ctx, p, before)
 }
 
-// CreatesOnDemand keeps Metadata from creating the topic with the default configs, with which the
-// registry could not write to it. Adding the configs would be no better, because migrate refuses an
-// existing topic.
+// CreatesOnDemand keeps a Metadata request from auto-creating the topic. With the default configs, the registry could
+// not write to it. Even with the right configs, it would be in the way of migrate, which refuses an existing topic.
 func (*guard) CreatesOnDemand(name string) bool { return name == TopicName }
 
 // DeleteTopic implements backend.Topics.

@@ -16,7 +16,7 @@ import (
 	"github.com/iggykafka/gateway/internal/schemas/registry/catalog"
 )
 
-// Kafka is the Log of a cluster that is reached as a client.
+// Kafka is a Log that reads the topic through a Kafka client, for commands that run outside the gateway.
 type Kafka struct{ Client *kgo.Client }
 
 func (k Kafka) describe(ctx context.Context) (kadm.TopicDetail, error) {
@@ -63,7 +63,8 @@ func (k Kafka) Read(ctx context.Context, id uuid.UUID, offset int64) ([]byte, er
 	return nil, asBackendError(kerr.ErrorForCode(response.ErrorCode))
 }
 
-// asBackendError makes the store retry what a Kafka client would, and the API report anything else.
+// asBackendError translates an error of the client. A retriable one becomes backend.ErrUnavailable, which the store
+// retries. Any other becomes an error response of the API.
 func asBackendError(err error) error {
 	switch {
 	case err == nil:

@@ -14,27 +14,32 @@ import (
 	"github.com/iggykafka/gateway/internal/schemas/registry/catalog"
 )
 
-// replayed is the result of a topic's records before an offset. It is immutable once it is published.
+// replayed is the catalog that results from a topic's records before the offset next. It is immutable once it is
+// published in Store.current.
 type replayed struct {
 	catalog *catalog.Catalog
 	topic   uuid.UUID
 	next    int64
-	last    anchor
+	last    anchor // the last record that was read
 }
 
 // anchor identifies a record, to recognize the log that was read.
 type anchor struct {
 	offset, timestamp int64
-	key, value        uint32
+	key, value        uint32 // checksums
 }
 
-// advance returns the state at the end of the log. It starts over unless the log still has the last
-// record that was read, and every offset since. Otherwise the log may have lost records and grown
-// again, or compaction may have removed a tombstone that this gateway has not seen.
+// advance returns the state at the end of the log. If it can, it applies only the new records to a clone of r.
+//
+// It replays the whole log instead in two cases. If the last record that r has read is gone or different, the log may
+// have lost records and grown again. If an offset after that record is missing, compaction may have removed a tombstone
+// that this gateway has not seen.
 func (r *replayed) advance(ctx context.Context, log Log, at Extent) (*replayed, error) {
 	if r.topic == at.ID && r.next > 0 && r.next <= at.End && r.last.offset >= at.Start {
 		state, anchored, missing := &replayed{r.catalog.Clone(), at.ID, at.End, r.last}, false, at.End-r.next
 		err := scan(ctx, log, at, r.last.offset, func(a anchor, data *catalog.Record) {
+			// anchor identifies a record. Finding it again at its offset shows that the log is still the one that was
+			// read.
 			anchored = anchored || a == r.last
 			if a.offset >= r.next {
 				missing--
@@ -56,8 +61,8 @@ func (r *replayed) apply(a anchor, data *catalog.Record) {
 	}
 }
 
-// scan visits the records from an offset to the end. The data of a transaction's marker is nil. Like
-// other registries, it reads uncommitted records.
+// scan visits the records from an offset to at.End. For a transaction's marker, the second argument of visit is nil.
+// Like other registries, scan also visits the records of open and aborted transactions.
 func scan(ctx context.Context, log Log, at Extent, offset int64, visit func(anchor, *catalog.Record)) error {
 	for offset < at.End {
 		from := offset

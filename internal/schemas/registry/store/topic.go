@@ -92,8 +92,8 @@ func (t Topic) Check(topic backend.Topic) error {
 	return nil
 }
 
-// whyForeign returns why the registry leaves the topic to other writers, or "". A copy that migrate
-// makes with other offsets has the policy delete until it is finished.
+// whyForeign returns why the registry must leave the topic to other writers, or "" if it may write. One such writer is
+// migrate: if its copy has other offsets than the source, the copy has cleanup.policy=delete until it is finished.
 func whyForeign(b backend.Backend, t backend.Topic) string {
 	switch _, hasFormats := backend.As[backend.TopicFormats](b); {
 	case t.Config.MirrorSource != "":
@@ -108,7 +108,8 @@ func whyForeign(b backend.Backend, t backend.Topic) string {
 	return ""
 }
 
-// Create implements Writer. The topic is not created earlier, because migrate refuses an existing one.
+// Create implements Writer. The registry creates the topic only for its first change, and not at startup, because
+// migrate refuses to copy into an existing topic.
 func (t Topic) Create(ctx context.Context) (uuid.UUID, error) {
 	if err := t.checkGateway(); err != nil {
 		return uuid.Nil, err
@@ -128,7 +129,8 @@ func (t Topic) Create(ctx context.Context) (uuid.UUID, error) {
 	if refused, ok := errors.AsType[*backend.ConfigError](err); ok {
 		return uuid.Nil, readOnly(fmt.Sprintf("%s cannot be created: %v", TopicName, refused))
 	}
-	if t.Following != nil { // the source's topic may never have arrived
+	// On a promoted replica, the source may have had a topic that never arrived here. Its IDs may be in use.
+	if t.Following != nil {
 		return uuid.Nil, err
 	}
 	return created.ID, err
@@ -140,7 +142,8 @@ func (t Topic) Append(ctx context.Context, at Extent, records []catalog.Record) 
 		return err
 	}
 	batch, err := batchOf(records, int(at.Config.MaxMessageBytes))
-	// A migrated topic may lack the config. On Iggy, adding it would have no effect.
+	// Each write must be flushed, but a migrated topic may lack flush.messages=1. So add that config, except on Iggy,
+	// where adding it would have no effect.
 	if err == nil && at.Config.FlushMessages != 1 && !at.Config.BatchFormat {
 		err = t.Backend.AlterTopic(ctx, at.ID, func(present map[string]string) (map[string]string, error) {
 			changed := map[string]string{}
@@ -165,8 +168,9 @@ func (t Topic) RestoreID(ctx context.Context) ([]byte, error) {
 	return id, format.CheckEntry(format.KindRestore, format.RestoreID, id)
 }
 
-// batchOf limits each record, so that a schema can be copied to any topic with the same limit. The
-// deletion of a subject has to be one batch, however many versions it has.
+// batchOf puts the records into one batch. limit is the topic's max.message.bytes, and applies to each record, so that
+// a schema can be copied to any topic with the same limit. It does not apply to the whole batch, because the deletion
+// of a subject has to be one batch, however many versions the subject has.
 func batchOf(records []catalog.Record, limit int) (record.Batch, error) {
 	const overhead = 256 // for the batch's header and the mark
 	var b record.Builder
