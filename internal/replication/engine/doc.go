@@ -1,5 +1,7 @@
-// Package engine is the copy of a cluster that both the migrate command and a replica run. It has no code of
-// its own. The packages below it divide the work, and each states its invariants:
+// Package engine copies a source cluster to a target cluster. Both the migrate command and a replica run it. A run is
+// one process that copies, and the state is its progress, which it stores in a topic on the target.
+//
+// The package has no code of its own. The packages below it divide the work, and each states its invariants:
 //
 //   - observe reads both sides. Each fact is present, absent or unknown.
 //   - assess turns the facts and the state into one verdict, in a pure function.
@@ -22,13 +24,15 @@
 // Records are compared in the background (act/internal/audit): by offset, or by key where either side may have
 // compacted them. The state remembers those offsets after cleanup.policy has changed.
 //
-// The state only decides what may be removed. Before a change, a run stores the key that it owns, and a note
-// with a hash of the value. Reconcile returns the changes that are safe in any order. The run makes them and
-// compares again, until none is left or none succeeds.
+// The state lists the items that a run has copied, and so owns. It is used only to decide what may be removed. Before a
+// run changes an item, it stores the item's key and a hash of its value. assess.Reconcile returns the changes that are
+// safe in any order. The run makes them and compares again, until no change is left or none succeeds.
 //
-// Before it changes access, or moves a commit back, a run checks that the source has lost no tail. A partition
-// that cannot be checked delays that until the next comparison. After a loss, such changes wait for accept, or
-// until the stopped topics are deleted and none waits. A restore that has lost no copied record goes unnoticed.
+// A source that was restored from a backup has outdated access (ACLs, quotas and users) and outdated commits. So before
+// a run changes access, or moves a commit back, it checks that the source still has the last copied records, its tail.
+// If a partition cannot be checked, such changes wait for the next comparison. If the tail is lost, they wait until the
+// operator runs accept, or until the stopped topics are deleted and no change waits any more. A restore that has lost
+// no copied record goes unnoticed.
 //
 // The replica never allows what both its old state and the source deny: it takes permissions away first, then
 // changes passwords, and then grants permissions. A removed entry counts as a copy for five more minutes,
@@ -39,26 +43,27 @@
 // A run has four workers, each with one fetch of 3 MiB and one request to the target, so its memory does not
 // depend on the size of the topics.
 //
-// When a run checks a partition for truncation, the epoch that it has read must not end before its position,
-// and the source must still have the last copied records. Otherwise the partition stops permanently. The state
-// has no epochs, so a new run and status have only the second check. If compaction has removed those records,
-// they compare keys. If retention has, the loss goes unnoticed.
+// A run makes two checks for a truncation of the source. The leader epoch that it has read must not end before the next
+// offset to copy, and the source must still have the last copied records. Otherwise the partition stops permanently.
+// The state has no epochs, so a new run and the status command can make only the second check. If compaction has
+// removed those records, they compare keys instead. If retention has, the loss goes unnoticed.
 //
-// A broker that lets a request time out is skipped until it responds to a probe, so that it delays the
-// partitions of others only once.
+// A broker that lets a request time out is skipped until it responds to a probe, so that it delays the partitions of
+// other brokers only once.
 //
-// With the same offsets, batches are imported without being decompressed. Configs, ACLs and quotas are compared
-// every ten seconds. Snapshots keep the state topic short. A share group's configs belong to no topic, so a
-// request in flight can outlast the promotion. It adds only those that the target lacked, and no later run adds
-// any once the group's topics are promoted.
+// If the copy keeps the source's offsets, batches are imported without being decompressed. Configs, ACLs and quotas are
+// compared every ten seconds, and snapshots keep the state topic short. A promotion, which opens a topic to producers,
+// does not fence changes of a share group's configs, because those belong to no topic. So a request in flight can take
+// effect after the promotion. It adds only the configs that the target lacked, and no later run adds any once the
+// group's topics are promoted.
 //
 // With translated offsets, a topic has cleanup.policy=delete, no retention and no bounds on timestamps until
 // finish. The state topic grows by about 130 bytes for each batch and 3 bytes for each gap. A batch has up to 1
 // MB, or five seconds' worth of the smallest consumer quota, and its hash is stored before it is sent.
 //
-// A new run compares the end of each target partition with the hashes. If the target loses records, or forgets
-// the producer just before a late batch arrives, the partition stops.
+// A new run compares the last records of each target partition with those hashes, to learn which batch has arrived. If
+// the target loses records, or forgets the producer just before a late batch arrives, the partition stops.
 //
-// Commits go over up to 32 connections, and the workers resume whenever reading or writing them takes over 250
-// ms.
+// Commits are sent over up to 32 connections. If reading or writing them takes over 250 ms, a replica's workers resume
+// copying records meanwhile.
 package engine

@@ -91,8 +91,9 @@ func (r recorder) commitStatusEntries(topic *observe.Topic, asOf time.Time, swit
 	return []state.Entry{&state.CommitStatus{Topic: topic.Name, AsOfMs: asOfMs, SwitchedGroups: switchedGroups}}
 }
 
-// isAheadOfClock reports whether a stored time comes from a clock that was ahead. Stored times otherwise only advance. This
-// one must be overwritten, even if the right time is unknown, because it would look true once the clock has passed it.
+// isAheadOfClock reports whether a stored time lies in the future, and so comes from a clock that was ahead. A stored
+// time normally only advances. But a wrong one must be overwritten, even if the right time is unknown, because it would
+// look true once the clock has passed it.
 func isAheadOfClock(storedMs int64) bool { return storedMs > time.Now().UnixMilli() }
 
 // storeSourceSummary stores what the promote command needs to know of the source: the quotas that the target lacks, and
@@ -113,9 +114,9 @@ func (r recorder) storeSourceSummary(ctx context.Context, snapshot *observe.Snap
 	return r.env.pair.StateLog.Append(ctx, &updated)
 }
 
-// storeDeletedTopics stores which topics the source has deleted, and perhaps recreated. Their copies no longer hold the
-// commits back, so an application's commits may then pass the state that it keeps in such a topic. The promote command
-// must be able to say so, whenever the source is lost.
+// storeDeletedTopics stores which topics the source has deleted, and perhaps recreated. Commits no longer wait for the
+// copies of those topics. So if an application keeps its state in one, its copied commits may get ahead of that state.
+// The promote command has to warn of that without the source, which can be lost at any time.
 func (r recorder) storeDeletedTopics(ctx context.Context, snapshot *observe.Snapshot) error {
 	updated := snapshot.State.SourceSummary
 	updated.DeletedTopics = deletedTopics(snapshot)

@@ -9,8 +9,11 @@ import (
 	"github.com/iggykafka/gateway/internal/replication/engine/cluster"
 )
 
-// resolveEarliest replaces the commits of cluster.Earliest with offsets that a run can translate and compare. If it left
-// the source's out, the group could begin at the log end on the target. The target's own count as no commit.
+// This file handles groups that were reset to the start of a partition by a commit of -2, cluster.Earliest.
+
+// resolveEarliest replaces each such commit of the source with the offset that it stands for, which a run can translate
+// and compare. Without a copied commit, the group could begin at the log end on the target. Such a commit on the target
+// is dropped, and so counts as no commit.
 func (o groupOffsets) resolveEarliest(snapshot *Snapshot) {
 	isEarliest := func(commit kadm.OffsetResponse) bool { return commit.At == cluster.Earliest }
 	for _, offsets := range o.target {

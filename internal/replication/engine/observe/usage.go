@@ -124,7 +124,8 @@ func mayMissCommits(snapshot *Snapshot) bool {
 // lowestCommits returns the lowest offset that any group has committed in each partition of the target.
 func lowestCommits(snapshot *Snapshot) map[cluster.Partition]int64 {
 	lowest := map[cluster.Partition]int64{}
-	// Only promote goes ahead without a group. The other operations report it, and look again.
+	// Only promote, whose snapshot is of the target alone, goes ahead although a group is unknown. The other operations
+	// report that group, and read it again.
 	if snapshot.TargetOnly && mayMissCommits(snapshot) {
 		for _, topic := range snapshot.Topics {
 			for _, partition := range topic.Partitions {
@@ -196,7 +197,8 @@ func (o *Observer) measurePartition(
 // was not copied before it was produced, nor before the copy began.
 func unreadAge(now time.Time, partition *Partition, timestamp, commit int64) time.Duration {
 	beganAt := partition.Stored().BeganAtMs
-	// A timestamp in the future says nothing about the later records, at any of which an unknown group may be.
+	// A timestamp in the future says nothing about the age of the later records, and an unknown group may be at any of
+	// them.
 	if commit == unknownCommit && timestamp > now.UnixMilli() {
 		timestamp = beganAt
 	}

@@ -17,7 +17,8 @@ import (
 	"github.com/iggykafka/gateway/internal/replication/engine/pair"
 )
 
-// AddACLs gives the target the ACLs that it lacks, and counts them.
+// AddACLs creates the missing ACLs on the target, and returns how many it has created. It overwrites missing. It
+// returns only a fatal error, and adds any other to f.
 func (t Target) AddACLs(ctx context.Context, missing []observe.ACL, f *assess.Findings) (added int, _ error) {
 	// Denials first, so that neither an interruption nor a refusal leaves more allowed than on the source.
 	denials := slices.DeleteFunc(slices.Clone(missing), func(a observe.ACL) bool { return !a.Denies() })
@@ -42,6 +43,7 @@ func (t Target) AddACLs(ctx context.Context, missing []observe.ACL, f *assess.Fi
 
 const aclsPerRequest = 1000
 
+// createACLs sends one request, and adds a finding for each ACL that the target refuses.
 func (t Target) createACLs(ctx context.Context, acls []observe.ACL, f *assess.Findings) (created int, err error) {
 	req := kmsg.NewPtrCreateACLsRequest()
 	for _, a := range acls {
@@ -71,7 +73,8 @@ func (t Target) createACLs(ctx context.Context, acls []observe.ACL, f *assess.Fi
 	return created, err
 }
 
-// MayThrottleCopy reports whether an entity's quotas may apply to the migration on the target. None applies inside it.
+// MayThrottleCopy reports whether an entity's quotas on the target may apply to the run's own client. No quota applies
+// to a run inside the target gateway.
 func (t Target) MayThrottleCopy(entity kadm.ClientQuotaEntity) bool {
 	clientID, _ := t.Pair.Target.Client.OptValue(kgo.ClientID).(string)
 	own := map[string]string{"user": cmp.Or(t.Pair.Options.TargetUser, "ANONYMOUS"), "client-id": clientID, "ip": "*"}
@@ -95,8 +98,10 @@ func (t Target) AlterQuotas(ctx context.Context, alter quotaAlterer, quotas []ka
 	return accepted, nil
 }
 
-// BatchLimit returns a size of batches, up to the largest, that every consumer's quota admits. Kafka never delivers a batch
-// above ten seconds' worth. It also reports the target's quotas that may slow the copy down.
+// BatchLimit returns the size up to which a run may build batches: at most largest, and small enough for every
+// consumer's quota on either side. Kafka never delivers a batch above ten seconds' worth of the quota, so the limit is
+// five seconds' worth, but at least a producer's default batch size. It also warns of the target's quotas that may slow
+// the copy down.
 func (t Target) BatchLimit(ctx context.Context, largest int, f *assess.Findings) (int, error) {
 	const seconds, producersDefault = 5, 16 << 10
 	limit := float64(largest)

@@ -24,8 +24,8 @@ const (
 	timestampAfter  = "message.timestamp.after.max.ms"
 )
 
-// held are the configs of a topic until it is finished. With them the target takes every record
-// that the source has ever taken, and neither changes nor removes any.
+// held are the configs that a topic with translated offsets has until it is finished. With them the target accepts
+// every record that the source has ever accepted, and neither changes nor removes any.
 var held = cluster.Configs{
 	cleanupPolicy:            "delete",
 	"retention.ms":           "-1",
@@ -36,9 +36,9 @@ var held = cluster.Configs{
 	MaxMessageBytes:          strconv.Itoa(128 << 20),
 }
 
-// TopicConfigs is how the target gets a source topic's configs.
+// TopicConfigs are the overrides, or topic-level configs, that a source topic's copy gets on the target.
 type TopicConfigs struct {
-	// Final are the target's overrides after finish, and WhileCopying those before.
+	// WhileCopying apply until the topic is finished, and Final afterwards.
 	Final, WhileCopying cluster.Configs
 }
 
@@ -63,7 +63,8 @@ func (p *Profile) ConfigsFor(ctx context.Context, t *observe.Topic, f *assess.Fi
 	}
 	c.WhileCopying = maps.Clone(c.Final)
 	if t.SameOffsets() {
-		// Retention and limits do not apply to a mirror. The target refuses this config, and so all of them, after the promotion.
+		// Retention and limits do not apply to a mirror, so it has its final configs from the start. After the
+		// promotion the target refuses mirror.source, and so refuses a late change with these configs as a whole.
 		c.WhileCopying[mirror.SourceConfig] = t.MirrorSource
 		return c, nil
 	}
@@ -74,7 +75,7 @@ func (p *Profile) ConfigsFor(ctx context.Context, t *observe.Topic, f *assess.Fi
 		case why == nil:
 			c.WhileCopying[name] = value
 		case name != MaxMessageBytes && p.Defaults[name] != "":
-			c.WhileCopying[name] = value // essential, so the topic is refused
+			c.WhileCopying[name] = value // the copy needs it, so keep it, and let the target refuse the topic
 		}
 	}
 	return c, nil

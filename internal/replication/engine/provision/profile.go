@@ -14,14 +14,15 @@ import (
 	"github.com/iggykafka/gateway/internal/replication/mirror"
 )
 
-// Profile is what the target is and accepts. What the target does not tell has a default.
+// Profile describes the target: what kind of broker it is, its limits, and which topic configs it accepts. A field
+// keeps a default value if the target does not reveal it.
 type Profile struct {
 	Brokers int
-	// Gateway says that it is not Kafka, and Iggy that it stores records there.
+	// Gateway is true if the target is a gateway and not Kafka. Iggy is true if it stores its records in Iggy.
 	Gateway, Iggy bool
-	// RequestLimit is the size of its largest request.
+	// RequestLimit is the size of the largest request that the target accepts.
 	RequestLimit int
-	// FreeBytes are those of the first broker, or 0 if that is unknown.
+	// FreeBytes is the free disk space of the first broker, or 0 if that is unknown.
 	FreeBytes int64
 	// Defaults are the configs of a new topic, or empty if they are unknown.
 	Defaults cluster.Configs
@@ -29,10 +30,10 @@ type Profile struct {
 	target      *cluster.Cluster
 	probe       string // a name for topics that are validated and never created
 	replication int16
-	refusals    map[[2]string]error // by name and value; nil if accepted
+	refusals    map[[2]string]error // the results of refuses, by a config's name and value
 }
 
-// Profile returns an error if the target cannot keep offsets that it must keep.
+// Profile reads the target's Profile. It fails if the migration needs mirrors, and the target has none.
 func (t Target) Profile(ctx context.Context, target cluster.Metadata) (*Profile, error) {
 	o := t.Pair.Options
 	p := &Profile{
@@ -79,7 +80,7 @@ func (p *Profile) readStorage(ctx context.Context, broker int32) error {
 	return err
 }
 
-// ReadDefaults reads the Defaults again. Its error is fatal.
+// ReadDefaults reads the Defaults again. It returns only a fatal error.
 func (p *Profile) ReadDefaults(ctx context.Context) error {
 	if err := p.target.Retry(ctx, func() error { return p.readDefaults(ctx, 0) }); cluster.IsFatal(ctx, err) {
 		return err
@@ -87,6 +88,7 @@ func (p *Profile) ReadDefaults(ctx context.Context) error {
 	return nil
 }
 
+// readDefaults validates a topic without configs, because the response lists the configs that it would get.
 func (p *Profile) readDefaults(ctx context.Context, _ int32) error {
 	created, err := p.Validate(ctx, p.probe, 1, nil)
 	for name, c := range created.Configs {
@@ -104,7 +106,8 @@ func (p *Profile) Validate(ctx context.Context, name string, partitions int, c c
 	return created[name], cluster.UnlessFull(cluster.Explained(created[name].Err, created[name].ErrMessage))
 }
 
-// refuses returns why the target does not take a config, or nil.
+// refuses returns why the target does not accept a config, or nil. It finds out by validating a topic with only that
+// config, and remembers the answer. err is a fatal error.
 func (p *Profile) refuses(ctx context.Context, name, value string) (why, err error) {
 	if replicas, _ := strconv.Atoi(value); name == "min.insync.replicas" && !p.Gateway && replicas > p.Brokers {
 		return errors.New("the target has fewer brokers"), nil

@@ -18,9 +18,11 @@ import (
 	"github.com/iggykafka/gateway/internal/replication/mirror"
 )
 
-// Apply makes a replica's changes. It reports whether any has succeeded, or has added a config to
-// refused. The other failures become findings.
+// Apply makes the changes that assess.Reconcile has returned. It adds each config that the target rejects to refused,
+// and any other failure to f. progress is true if a change has succeeded or a config was added to refused, so that
+// another comparison is worthwhile.
 func (t Target) Apply(ctx context.Context, c assess.Changes, refused map[observe.Config]error, f *assess.Findings) (progress bool, fatal error) {
+	// note records the outcome of one change.
 	note := func(subject string, what any, err error) {
 		progress = progress || err == nil
 		if cluster.IsFatal(ctx, err) {
@@ -50,7 +52,7 @@ func (t Target) Apply(ctx context.Context, c assess.Changes, refused map[observe
 	}
 	for _, s := range c.Configs {
 		err := t.changeConfig(ctx, s)
-		if topic := s.Either().Topic; topic != "" && err == nil { // one config can limit another
+		if topic := s.Either().Topic; topic != "" && err == nil { // one config can limit another, so the topic's refused ones may be valid now
 			maps.DeleteFunc(refused, func(c observe.Config, _ error) bool { return c.Topic == topic })
 		}
 		if s.Source != nil && (errors.Is(err, kerr.InvalidConfig) || errors.Is(err, kerr.InvalidRequest)) {
@@ -89,7 +91,7 @@ func (t Target) changeUser(ctx context.Context, s observe.ItemPair[observe.User]
 	for _, mechanism := range security.ScramMechanisms {
 		change, action := security.ScramChange{User: user.Name, Mechanism: mechanism}, "delete "
 		if c, exists := user.Credentials[mechanism]; exists && s.Source != nil {
-			c.Fixed = false // the source may have it in its file
+			c.Fixed = false // the source may have it in its users file, but on the target it must stay changeable
 			change.Credential, action = &c, "copy "
 		}
 		changes, audited.Details = append(changes, change), append(audited.Details, action+security.ScramName(mechanism))

@@ -1,11 +1,12 @@
-// Package provision gives the target topics, configs, ACLs, quotas and users like the source's.
+// Package provision gives the target topics, configs, ACLs, quotas and users like the source's. A mirror is a target
+// topic that keeps the source's offsets. To finish a topic, or to promote a mirror, is to open it to producers.
 //
 // These invariants hold:
 //
 //  1. Every change retries, and succeeds if it was already made.
 //  2. A change of a mirror names its source, so that the target refuses it after a promotion.
 //  3. A topic accepts what its source accepts. It gets the source's overrides, and the source's
-//     defaults where the target's differ, even those that the source has no config for.
+//     defaults where the target's differ. That includes limits that an older source has no config for.
 //  4. Only [Target.Apply] removes anything, and the target never allows what both it and the source denied.
 package provision
 
@@ -29,7 +30,8 @@ import (
 // Target changes the target of a pair.
 type Target struct{ Pair *pair.Pair }
 
-// CreateTopic reports whether it is certain that the topic has the given partitions and configs.
+// CreateTopic creates a topic unless it exists. created is false if it did exist, perhaps from an earlier attempt whose
+// response was lost. It may then have other partitions and configs.
 func (t Target) CreateTopic(ctx context.Context, name string, partitions int, c cluster.Configs) (created bool, err error) {
 	err = t.Pair.Target.Retry(ctx, func() error {
 		responses, err := t.Pair.Target.Admin.CreateTopics(ctx, int32(partitions&math.MaxInt32), t.Pair.Options.ReplicationFactor, c.Pointers(), name)
@@ -52,7 +54,7 @@ func (t Target) GrowTopic(ctx context.Context, name, source string, partitions i
 		if err != nil || len(grown.Topics) == 0 {
 			return cmp.Or(err, error(kerr.UnknownServerError))
 		}
-		if grown.Topics[0].ErrorCode == kerr.InvalidPartitions.Code {
+		if grown.Topics[0].ErrorCode == kerr.InvalidPartitions.Code { // an earlier attempt may have added them
 			if target, err := t.Pair.Target.Metadata(ctx); err != nil || len(target.Topics[name].Leaders) >= partitions {
 				return err
 			}

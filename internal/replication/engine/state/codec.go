@@ -16,7 +16,8 @@ const recordKey = "kafka-gateway migrate"
 
 var errMalformed = errors.New("malformed entry")
 
-// encode returns a record's value with as many entries as fill about limit bytes, and the other entries.
+// encode returns the value of one record. It takes entries until the value has at least limit bytes, and returns the
+// entries that are left.
 func encode(generation int64, entries []Entry, limit int) (value []byte, rest []Entry) {
 	c := codec{data: []byte{1}}
 	c.int(&generation)
@@ -58,15 +59,19 @@ func generationOf(value []byte) int64 {
 	return generation
 }
 
-// codec appends fields to data, or takes them from it.
+// codec encodes or decodes the fields of entries. Each method takes a pointer to a field. It appends the field to data
+// or, if decoding is set, fills the field from data. So an entry lists its fields only once for both directions.
+// Invalid data sets malformed, which the caller checks at the end.
 type codec struct {
 	data      []byte
 	decoding  bool
 	malformed bool
 }
 
+// require marks the data as malformed unless ok is true.
 func (c *codec) require(ok bool) { c.malformed = c.malformed || !ok }
 
+// take removes the first n bytes from data, and returns them.
 func (c *codec) take(n int64) (taken []byte) {
 	if n < 0 || n > int64(len(c.data)) {
 		c.malformed = true
@@ -88,6 +93,7 @@ func (c *codec) int(v *int64) {
 	c.take(int64(n))
 }
 
+// bytes handles a field whose length is fixed, and so is not stored.
 func (c *codec) bytes(v []byte) {
 	if c.decoding {
 		copy(v, c.take(int64(len(v))))
@@ -96,6 +102,7 @@ func (c *codec) bytes(v []byte) {
 	}
 }
 
+// fixed handles an integer that always takes eight bytes.
 func (c *codec) fixed(v *uint64) {
 	b := binary.BigEndian.AppendUint64(nil, *v)
 	if c.bytes(b); c.decoding {
@@ -131,6 +138,7 @@ func (c *codec) partition(p *cluster.Partition) {
 	}
 }
 
+// list handles a slice: its length, and then each element through item.
 func list[T any](c *codec, items *[]T, item func(*T)) {
 	n := int64(len(*items))
 	c.int(&n)

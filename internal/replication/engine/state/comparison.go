@@ -7,11 +7,12 @@ import (
 	"strings"
 )
 
-// This file has the notes on which the comparison of records depends.
+// This file has the notes with which a run resumes its background comparison of a mirror's records with the source's,
+// and with which it remembers the offsets at which compaction may explain a difference.
 
 // Pass is one comparison of a partition's records. The zero value has not begun.
 type Pass struct {
-	// BeganAtMs is in Unix milliseconds, and End was the source's last stable offset then.
+	// BeganAtMs is when the pass began, in Unix milliseconds. End is the source's last stable offset at that time.
 	BeganAtMs, End int64
 	// Next is the offset from which the pass continues.
 	Next int64
@@ -39,7 +40,8 @@ func (c ComparisonProgress) String() string {
 	return fmt.Sprint(c.ComparedAsOfMs, c.Pass.BeganAtMs, c.Pass.End, c.Pass.Next, c.Pass.SourceHasGaps)
 }
 
-// ComparisonProgress returns that of a partition. Without a readable note, nothing has been compared.
+// ComparisonProgress returns the progress of a partition. If its note is missing or unreadable, it returns the zero
+// value, which means that nothing has been compared.
 func (t *Topic) ComparisonProgress(partition int32) (c ComparisonProgress) {
 	if _, err := fmt.Sscan(t.Notes[ComparisonProgressNote(partition)], &c.ComparedAsOfMs, &c.Pass.BeganAtMs, &c.Pass.End, &c.Pass.Next, &c.Pass.SourceHasGaps); err != nil {
 		return ComparisonProgress{}
@@ -47,21 +49,22 @@ func (t *Topic) ComparisonProgress(partition int32) (c ComparisonProgress) {
 	return c
 }
 
-// CompactedNote is the key of a topic's note that its cleanup.policy has included compact. The value is
-// StillCompacted, or else that of CompactedUntil.
+// CompactedNote is the key of a note that a topic has if its cleanup.policy includes compact, or once did. While either
+// side compacts the topic, the value is StillCompacted. Afterwards it is the result of CompactedUntil.
 const (
 	CompactedNote  = "compacted"
 	StillCompacted = "still"
 )
 
-// CompactedUntil returns the value for a topic whose partitions had some log end offsets when neither side compacted it any more.
+// CompactedUntil returns the CompactedNote of a topic that neither side compacts any more. ends are the source's log
+// end offsets at that time, by partition. The value lists them, as in "500 0 73".
 func CompactedUntil(ends []int64) string { return strings.Trim(fmt.Sprint(ends), "[]") }
 
 // CompactedBelow returns the source offset below which either side may have compacted a partition.
 func (t *Topic) CompactedBelow(partition int32) int64 {
 	for field := range strings.FieldsSeq(t.Notes[CompactedNote]) {
 		end, err := strconv.ParseInt(field, 10, 64)
-		if err != nil {
+		if err != nil { // the value is StillCompacted
 			return math.MaxInt64
 		}
 		if partition == 0 {

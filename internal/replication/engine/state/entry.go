@@ -8,15 +8,16 @@ import (
 	"github.com/iggykafka/gateway/internal/replication/engine/cluster"
 )
 
-// Entry is one change of the state.
+// Entry is one change of the state. A record of the state topic holds one or more entries.
 type Entry interface {
+	// kind returns the number that identifies the entry's type in a record.
 	kind() byte
 	// fields passes each stored field to the codec, in order.
 	fields(*codec)
 	apply(*State, position) error
 }
 
-// newEntry returns an empty entry of a kind, or nil. The numbers are stored.
+// newEntry returns an empty entry of a kind, or nil if the kind is unknown. Kinds are stored, and must never change.
 func newEntry(kind byte) Entry {
 	for _, e := range []Entry{
 		&Claim{}, &Adopt{}, &Begin{}, &Intent{}, &Copied{}, &Skip{}, &Finish{}, &Commit{}, &Stop{}, &KeyStatus{}, &Stale{}, &Problem{},
@@ -50,7 +51,7 @@ type Claim struct {
 	// Host is where the run was started.
 	Host      string
 	Selection Selection
-	// ByFinishOrPromote says that the run is that of finish or promote.
+	// ByFinishOrPromote says that the finish or promote command has started the run.
 	ByFinishOrPromote bool
 	// SameOffsets says that the migration keeps the source's offsets. Such a claim is of another kind, which
 	// earlier releases refuse.
@@ -93,7 +94,7 @@ type Begin struct {
 	SourcePosition, TargetEnd int64
 	// ProducerID is the producer ID with which all runs write to the partition.
 	ProducerID int64
-	// UnixMs is in Unix milliseconds.
+	// UnixMs is when the copy began, in Unix milliseconds.
 	UnixMs int64
 }
 
@@ -137,7 +138,7 @@ func (e *Copied) fields(c *codec) {
 type Skip struct {
 	Partition    cluster.Partition
 	NextPosition int64
-	// Deleted says that NextPosition is the log start offset: there may have been records.
+	// Deleted says that NextPosition is the source's log start offset, so the skipped offsets may have held records.
 	Deleted bool
 }
 
@@ -148,11 +149,12 @@ func (e *Skip) fields(c *codec) {
 	c.bool(&e.Deleted)
 }
 
-// Finish says whether a topic may have the source's retention, compaction and timestamp configs.
+// Finish says whether a topic's copy is open to producers, and so may have the source's retention, compaction and
+// timestamp configs.
 type Finish struct {
 	Topic    string
 	Finished bool
-	// FullyFinished says that it has them.
+	// FullyFinished says that those configs have been set.
 	FullyFinished bool
 }
 
@@ -163,7 +165,8 @@ func (e *Finish) fields(c *codec) {
 	c.bool(&e.FullyFinished)
 }
 
-// Commit is written before a group's offset is committed on the target, and again with Confirmed after.
+// Commit records an offset that a run commits for a group on the target. The run stores it before it sends the commit,
+// and again with Confirmed once the target has accepted the commit.
 type Commit struct {
 	Partition cluster.Partition
 	Group     string
@@ -191,8 +194,8 @@ func (e *Stop) fields(c *codec) {
 	c.string(&e.Reason)
 }
 
-// KeyStatus says that the copy of a compacted partition had missed no tombstone at a time. With the
-// time 0, it says that this is unknown until the keys of both sides are compared. Either replaces a Stale.
+// KeyStatus says that the copy of a compacted partition had missed no tombstone at the time KnownAtMs. If that is 0, it
+// is unknown whether one was missed until the keys of both sides are compared. Either form cancels an earlier Stale.
 type KeyStatus struct {
 	Partition cluster.Partition
 	KnownAtMs int64 // in Unix milliseconds
@@ -211,7 +214,8 @@ type Stale struct{ Partition cluster.Partition }
 func (*Stale) kind() byte        { return 11 }
 func (e *Stale) fields(c *codec) { c.partition(&e.Partition) }
 
-// Problem is what keeps a run from copying something. It is for status and promote: no run depends on it.
+// Problem says why a run cannot copy something. The status and promote commands show it, and no run depends on it. Its
+// kind also carries notes and ownerships; see codec.go.
 type Problem struct {
 	// Subject is a topic, a partition, a group or a kind of object.
 	Subject string
@@ -235,9 +239,10 @@ type OffsetRange struct{ Offset, Count int64 }
 type Batch struct {
 	// SourceRanges are the records' source offsets, ascending.
 	SourceRanges []OffsetRange
-	// NextPosition is the source offset at which to go on.
+	// NextPosition is the source offset to copy after this batch.
 	NextPosition int64
-	ContentHash  Hash
+	// ContentHash covers the keys, values and headers.
+	ContentHash Hash
 	// TimestampsHash covers the timestamps.
 	TimestampsHash Hash
 	// LastRecordHash is the Fingerprint of the last record.
@@ -264,7 +269,7 @@ func (b *Batch) Count() (n int64) {
 }
 
 func (b *Batch) fields(c *codec) {
-	var end int64 // offsets are stored as distances, which are short
+	var end int64 // of the previous range; an offset is stored as its distance from there, which takes fewer bytes
 	after := func(offset *int64) {
 		gap := *offset - end
 		c.int(&gap)

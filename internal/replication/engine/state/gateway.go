@@ -9,13 +9,14 @@ import (
 	"github.com/iggykafka/gateway/internal/util/backoff"
 )
 
-// This file lets a gateway with replica.source share the state with commands. It adds no kind of
-// entry, so the commands of earlier releases can still promote such a replica.
+// This file lets a gateway with replica.source share the state with migrate commands. It marks the gateway's claims,
+// stores that the replica has ended, and lets a command show that it is still alive. It adds no kind of entry for that,
+// so the commands of earlier releases can still promote such a replica.
 
 // gatewayPrefix begins the Host of a gateway's claim. No host name has a space.
 const gatewayPrefix = "the gateway "
 
-// ByGateway reports whether the run is inside the target, which may resume it at any time.
+// ByGateway reports whether the run is inside the target gateway, which may resume it at any time.
 func (e Claim) ByGateway() bool { return strings.HasPrefix(e.Host, gatewayPrefix) }
 
 // ClaimForGateway is Claim for a run inside the target. It returns ErrSuperseded if there has been
@@ -27,8 +28,8 @@ func (l *Log) ClaimForGateway(ctx context.Context, claim Claim, generation int64
 	return l.claim(ctx, claim, generation)
 }
 
-// ReplicaEndedSubject is that of the Problem which says that the replica was promoted. It is like a partition
-// of the state topic, so no run withdraws it.
+// ReplicaEndedSubject is the subject of the Problem which says that the replica was promoted. A run withdraws only the
+// problems of the topics that it copies. This subject looks like a partition of the state topic, so it stays.
 const ReplicaEndedSubject = "__kafka_gateway_migration/end"
 
 // Ended reports whether the target must no longer follow its replica.source.
@@ -45,7 +46,7 @@ func (s *State) PromotedAll() (promoted bool) {
 	return promoted
 }
 
-// StoreEnd makes Ended true for good.
+// StoreEnd stores that the replica has ended, so that State.Ended is true from then on.
 func (l *Log) StoreEnd(ctx context.Context) error {
 	if l.State.Ended() {
 		return nil
@@ -53,10 +54,11 @@ func (l *Log) StoreEnd(ctx context.Context) error {
 	return l.Append(ctx, &Problem{Subject: ReplicaEndedSubject, Message: "the replica was promoted", Retrying: true})
 }
 
-// KeepAliveInterval is how long a command with the same offsets may store nothing while it works.
+// KeepAliveInterval is the longest time that a command which works on mirrors lets pass without storing an entry.
 const KeepAliveInterval = 10 * time.Second
 
-// KeepAlive stores an entry without an effect if that is due, because a gateway takes over from a command that is silent.
+// KeepAlive stores an entry without an effect if a command has stored nothing for KeepAliveInterval. A gateway takes a
+// command that stores nothing for dead, and takes over from it.
 func (l *Log) KeepAlive(ctx context.Context) error {
 	if claim := l.State.Claim; !claim.SameOffsets || claim.ByGateway() || time.Since(l.written) < KeepAliveInterval {
 		return nil

@@ -18,10 +18,10 @@ import (
 // ErrSuperseded says that a later run has claimed the migration.
 var ErrSuperseded = errors.New("another run has taken over")
 
-// Log is the state topic, and the State up to where it has been read.
+// Log reads and appends to the state topic. Its State is the result of the records that it has read or written.
 //
-// Append may be called concurrently. It changes only what its entries name, so a goroutine may
-// read a Partition that no other goroutine appends for. All other uses must be exclusive.
+// Append may be called concurrently. It changes only the parts of State that its entries name, so a goroutine may read
+// a Partition for which no other goroutine appends. All other uses must be exclusive.
 type Log struct {
 	State State
 
@@ -29,11 +29,11 @@ type Log struct {
 	ref    cluster.Ref
 
 	mu       iolock.Mutex
-	end      int64 // State has the records below
-	own      position
-	producer int64
-	appended int64
-	written  time.Time // the last record
+	end      int64     // State includes the records below this offset
+	own      position  // of this Log's claim; zero before Claim
+	producer int64     // the producer ID with which this Log writes
+	appended int64     // how many records this Log has written, which is the next sequence number
+	written  time.Time // when it wrote the last one
 	failed   error     // an append has failed, and its record may still arrive
 }
 
@@ -43,7 +43,8 @@ func Open(ctx context.Context, target *cluster.Cluster, topic cluster.Topic) (*L
 	return l, l.Refresh(ctx)
 }
 
-// Refresh reads what others have appended. After Claim, it returns ErrSuperseded if that is a claim.
+// Refresh reads what other processes have appended. If this Log has a claim, and finds a later one, Refresh returns
+// ErrSuperseded.
 func (l *Log) Refresh(ctx context.Context) error {
 	b, err := l.bounds(ctx, l.target)
 	if err != nil {
@@ -73,8 +74,8 @@ func (l *Log) bounds(ctx context.Context, target *cluster.Cluster) (b cluster.Bo
 	return b, err
 }
 
-// AwaitSuccessor polls through another client until a later run has claimed the migration. After
-// Claim, it may be called concurrently with all other methods.
+// AwaitSuccessor returns once a later run has claimed the migration. It polls the state topic through target, which
+// must be a client of its own. After Claim, it may be called concurrently with all other methods.
 func (l *Log) AwaitSuccessor(ctx context.Context, target *cluster.Cluster, interval time.Duration) error {
 	for from, found := (cluster.Read{Ref: l.ref, Offset: l.own.offset}), false; !found; {
 		if err := backoff.Sleep(ctx, interval); err != nil {
@@ -94,6 +95,7 @@ func (l *Log) AwaitSuccessor(ctx context.Context, target *cluster.Cluster, inter
 	return nil
 }
 
+// superseded returns ErrSuperseded if this Log has a claim, and State has a later one.
 func (l *Log) superseded() error {
 	if l.own.generation == 0 || l.own == l.State.claimed {
 		return nil
@@ -101,6 +103,7 @@ func (l *Log) superseded() error {
 	return fmt.Errorf("%w, on %s", ErrSuperseded, l.State.Claim.Host)
 }
 
+// readTo brings State up to the offset end. It applies no record after a claim that supersedes this Log's.
 func (l *Log) readTo(ctx context.Context, end int64) error {
 	if end < l.end {
 		return fmt.Errorf("the target has lost acknowledged records of the state topic %s", l.ref.Topic)
@@ -117,6 +120,7 @@ func (l *Log) readTo(ctx context.Context, end int64) error {
 	return err
 }
 
+// scan calls visit for each record from the offset from up to end. It fails at a record that no migration has written.
 func (l *Log) scan(ctx context.Context, from, end int64, visit func(*cluster.Record) (more bool, err error)) error {
 	var invalid error
 	err := l.target.Scan(ctx, cluster.Read{Ref: l.ref, Offset: from}, end, cluster.Uncommitted, func(r *cluster.Record) bool {
@@ -132,7 +136,7 @@ func (l *Log) scan(ctx context.Context, from, end int64, visit func(*cluster.Rec
 	return errors.Join(err, invalid)
 }
 
-// copies visits the spans of a partition's Copied entries from a position on.
+// copies reads the state topic from a position on, and calls visit for each span in a partition's valid Copied entries.
 func (l *Log) copies(ctx context.Context, name cluster.Partition, at position, visit func(Span) bool) error {
 	return l.scan(ctx, at.offset, l.end, func(r *cluster.Record) (bool, error) {
 		generation, entries, err := decode(r.Value)
@@ -157,13 +161,14 @@ func (l *Log) Claim(ctx context.Context, claim Claim) error {
 	return l.claim(ctx, claim, math.MaxInt64)
 }
 
-// claim returns ErrSuperseded instead of taking over from a generation above the latest.
+// claim stores a claim of the next generation. If the state's generation is above latest, it returns ErrSuperseded
+// instead.
 func (l *Log) claim(ctx context.Context, claim Claim, latest int64) (err error) {
 	l.producer, err = l.target.NewProducerID(ctx)
 	if err != nil {
 		return err
 	}
-	for { // until no other claim of the same generation comes first
+	for { // another run may claim the same generation first, and this one then tries the next
 		if l.State.Started() && l.State.Claim.SameOffsets != claim.SameOffsets {
 			return fmt.Errorf("%w with other --offsets, on %s", ErrSuperseded, l.State.Claim.Host)
 		}
@@ -192,7 +197,8 @@ func (l *Log) Append(ctx context.Context, entries ...Entry) error {
 	return l.append(ctx, entries, maxRecord)
 }
 
-// Note is Append for entries that anyone can derive from the target. Before Claim, it only applies them to State.
+// Note is Append for entries that any process can derive from the target. A Log without a claim must not store them, so
+// it only applies them to its State. They have nothing to do with the notes of [NoteEntry].
 func (l *Log) Note(ctx context.Context, entries ...Entry) error {
 	if l.own.generation == 0 {
 		return l.State.apply(l.State.claimed, entries)
@@ -213,7 +219,7 @@ func (l *Log) append(ctx context.Context, entries []Entry, recordLimit int) erro
 	return l.failed
 }
 
-// write appends a record, and brings State up to it.
+// write appends a record, and brings State up to date: it first applies what others have appended before that record.
 func (l *Log) write(ctx context.Context, value []byte) (offset int64, err error) {
 	var b record.Builder
 	b.Begin(nil, record.Start{BaseTimestamp: time.Now().UnixMilli()})

@@ -6,10 +6,10 @@ import (
 	"github.com/iggykafka/gateway/internal/replication/engine/cluster"
 )
 
-// This file has the entries of a migration with the same offsets. The end of a mirror's log is its
-// progress, so no entry is about a batch.
+// This file has the entries that only a migration with mirrors needs. A mirror's log end offset shows how far it has
+// been copied, so no entry here is about a batch.
 
-// SetMirrorBounds sets the progress of a mirror to its bounds on the target. That is not stored.
+// SetMirrorBounds sets a mirror's progress from its log start and end offsets on the target, in memory only.
 func (p *Partition) SetMirrorBounds(start, end int64) {
 	p.SourcePosition, p.TargetEnd, p.TargetStart = end, end, start
 	p.RecordCount = max(0, end-max(start, p.SkippedBelow))
@@ -18,7 +18,9 @@ func (p *Partition) SetMirrorBounds(start, end int64) {
 // FirstMirroredOffset returns where the offsets that a mirror holds begin.
 func (p *Partition) FirstMirroredOffset() int64 { return p.TargetEnd - p.RecordCount }
 
-// FirstPossibleOffset returns an offset below which a mirror is known to have no records.
+// FirstPossibleOffset returns an offset below which a mirror is known to have no records. If the source began at 1000
+// when the copy began, that is 1000. If the copy has skipped offsets later, it may have records before them, so the
+// result is 0.
 func (p *Partition) FirstPossibleOffset() int64 {
 	if p.DeletedBeforeCopy > 0 {
 		return 0
@@ -32,7 +34,7 @@ func (p *Partition) KnewCommitAtPromotion(group string, offset int64) bool {
 	return c != nil && (c.done == offset || c.seen == offset)
 }
 
-// Trimmed says that the source has no records below an offset, which the copy had not reached.
+// Trimmed says that the source has no records below the offset SkippedBelow, and that the copy had not come that far.
 type Trimmed struct {
 	Partition    cluster.Partition
 	SkippedBelow int64
@@ -51,9 +53,10 @@ func (e *Trimmed) apply(s *State, _ position) error {
 	return s.update(e.Partition, func(p *Partition) { p.SkippedBelow, p.DeletedBeforeCopy = e.SkippedBelow, e.DeletedBeforeCopy })
 }
 
-// ConfirmedEnd says that a mirror's copied records have reached an offset. Before a RecordsAsOf, it is the offset that
-// the time is about, and a mirror that ends below it has lost records. Before a Finish, it is where the copied records
-// end for good.
+// ConfirmedEnd says that a mirror's copied records have reached the offset End. It has two uses:
+//   - Before a RecordsAsOf, End is where the source's log ended at that entry's time. A mirror that later ends below it
+//     has lost records.
+//   - Before a Finish, End is where the copied records end for good. Later records come from producers.
 type ConfirmedEnd struct {
 	Partition cluster.Partition
 	End       int64
@@ -69,7 +72,8 @@ func (e *ConfirmedEnd) apply(s *State, _ position) error {
 	return s.update(e.Partition, func(p *Partition) { p.ConfirmedEnd = e.End })
 }
 
-// Seen is a group's last offset on the source, which was not copied because the group had switched.
+// Seen records a group's last offset on the source at a promotion, if that offset was not copied because the group had
+// switched to the target. A later command can then tell it from a commit that was made after the promotion.
 type Seen struct {
 	Partition cluster.Partition
 	Group     string
@@ -164,7 +168,8 @@ func (s *State) CopiedGroups() map[string]bool {
 	return names
 }
 
-// EntriesToForgetGroups returns the groups that have commits in unfinished topics, each with the entries that forget those.
+// EntriesToForgetGroups returns, for each group with commits in unfinished topics, the entries that drop those commits
+// from the state.
 func (s *State) EntriesToForgetGroups() map[string][]Entry {
 	groups := map[string][]Entry{}
 	for name, t := range s.Topics {
@@ -179,9 +184,9 @@ func (s *State) EntriesToForgetGroups() map[string][]Entry {
 	return groups
 }
 
-// SourceSummary is what a promotion must know of a source that it cannot reach.
+// SourceSummary is what the promote command must know of the source, which it cannot reach.
 type SourceSummary struct {
-	// MissingQuotas are those that the target lacks.
+	// MissingQuotas are the source's quotas that the target lacks.
 	MissingQuotas []Quota
 	// DeletedTopics and DeletedACLs are on the target, and not on the source.
 	DeletedTopics, DeletedACLs []string

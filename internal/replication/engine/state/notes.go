@@ -5,6 +5,9 @@ import (
 	"strings"
 )
 
+// This file has the notes. A note is a named string that belongs to one topic's copy, or to the whole migration. Notes
+// let a release store something new without a new kind of entry, which earlier releases could not read.
+
 // notePrefix begins the subject of a Problem that is no problem, but holds a note. The entry has no
 // message, so releases up to 0.6.0 read it as the end of a problem that they do not have. Their
 // snapshots drop it.
@@ -16,26 +19,27 @@ const (
 	LostTailNote = "lost tail"
 	// DrillNote is set if the last promotion was a drill.
 	DrillNote = "drill"
-	// ExclusionsNote lists what the last run has left out, one item on each line.
+	// ExclusionsNote lists what the operator has excluded from the last run, one item on each line.
 	ExclusionsNote = "left out"
 	// RecordsComparedNote is the time, in RFC 3339, as of which all records have been compared.
 	RecordsComparedNote = "records compared"
 )
 
-// ConfigsOwnedNote is the key of a topic's note that OwnedKeys covers its configs.
+// ConfigsOwnedNote is the key of a note that a topic gets once a run has added its copied configs to OwnedKeys.
 const ConfigsOwnedNote = "configs owned"
 
-// CopiedValuesNote is the key of the note with the fingerprints of the values that were copied for a key of OwnedKeys.
+// CopiedValuesNote returns the key of the note about one item of OwnedKeys. The note has hashes of the values that were
+// copied for that item.
 func CopiedValuesNote(owned string) string { return "copy " + owned }
 
 // MismatchNote is the key of a topic's note on how the records of a partition differ from the source's.
 func MismatchNote(partition int32) string { return "mismatch " + strconv.Itoa(int(partition)) }
 
-// PurgedCountNote is the key of a topic's note that counts those of a partition's DeletedBeforeCopy offsets that are no
-// loss.
+// PurgedCountNote returns the key of a topic's note with the PurgedCount of a partition.
 func PurgedCountNote(partition int32) string { return "purged " + strconv.Itoa(int(partition)) }
 
-// PurgedCount returns that count.
+// PurgedCount returns how many of a partition's DeletedBeforeCopy offsets are no loss, because an application has
+// deleted them after all groups had read them.
 func (t *Topic) PurgedCount(partition int32) int64 {
 	n, _ := strconv.ParseInt(t.Notes[PurgedCountNote(partition)], 10, 64)
 	return n
@@ -49,7 +53,8 @@ func NoteEntry(topic, key, value string) Entry {
 	return &Problem{Subject: notePrefix + topic + "\x00" + strings.ReplaceAll(value, "\x00", " ") + "\x00" + key}
 }
 
-// EntriesToSetNote returns the entry of NoteEntry, unless the note has that value already.
+// EntriesToSetNote returns the entry that sets a note. It returns none if the note has that value already, or if the
+// state lacks the topic.
 func (s *State) EntriesToSetNote(topic, key, value string) []Entry {
 	if notes := s.notesOf(topic); notes == nil || (*notes)[key] == value {
 		return nil
@@ -60,6 +65,7 @@ func (s *State) EntriesToSetNote(topic, key, value string) []Entry {
 // HasLostTail reports whether the source has lost copied records, and no operator has dealt with that yet.
 func (s *State) HasLostTail() bool { return s.Notes[LostTailNote] != "" }
 
+// notesOf returns the map with a topic's notes, or nil if the state lacks the topic.
 func (s *State) notesOf(topic string) *map[string]string {
 	if topic == NoTopic {
 		return &s.Notes

@@ -8,6 +8,9 @@ import (
 	"github.com/iggykafka/gateway/internal/replication/engine/cluster"
 )
 
+// This file translates source offsets into target offsets. The two drift apart at each gap, such as an aborted
+// transaction. If the source's records 0-4 and 8-9 are copied, they become 0-4 and 5-6, which are two spans.
+
 // Span is records that have consecutive offsets on both sides.
 type Span struct{ Source, Target, Count int64 }
 
@@ -20,29 +23,33 @@ func (e *Copied) spans() []Span {
 	return spans
 }
 
-// offsetMap is an index of a partition's spans, of bounded size. A partition without gaps has one
-// section. With many gaps, older spans share sections, and are read from the state topic.
+// offsetMap finds a partition's spans, in bounded memory. The Copied entries in the state topic have all spans. The map
+// has a section for each recent span, and merges older spans into shared sections. Such a section only says where in
+// the state topic to read its spans. A partition without gaps has one section.
 type offsetMap struct {
 	sections []section // ascending
-	spans    int64
+	spans    int64     // how many spans all sections have
 }
 
-// section covers the source offsets from source to end.
+// section is one or more consecutive spans. It covers the source offsets from source up to, but not including, end.
 type section struct {
 	source, end int64
-	target      int64 // of the first record
-	spans       int64
-	from        position // of the first entry
+	target      int64    // the target offset of the first record
+	spans       int64    // how many spans it has
+	from        position // where the state topic has the Copied entry of the first span
 }
 
 const (
+	// maxSections is the number of sections at which the older ones are merged.
 	maxSections = 96
-	// recentSections are never merged, because most groups are near the end.
+	// recentSections is how many of the last sections are not merged, because most groups' commits are near the end.
 	recentSections = 32
-	// A merged section has at most this fraction of the spans, so fewer than twice as many remain.
+	// A merged section has at most 1/16 of all spans. Two neighbors that stay apart have more than that together, so
+	// fewer than 32 old sections remain after a merge.
 	mergedFraction = 16
 )
 
+// add appends a span, whose Copied entry is at the given position.
 func (m *offsetMap) add(s Span, at position) {
 	if n := len(m.sections); n > 0 {
 		if last := &m.sections[n-1]; last.end == s.Source && last.target+last.end-last.source == s.Target {

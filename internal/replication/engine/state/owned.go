@@ -34,14 +34,15 @@ func (s *State) own(e *Problem) bool {
 	return is
 }
 
-// Interject stores those of OwnershipEntries and NoteEntry for an operator. It needs no Claim, and so does not end the run.
+// Interject stores entries of OwnershipEntries and NoteEntry for an operator's command. It writes them in the current
+// run's generation, without a Claim, and so does not end that run.
 func (l *Log) Interject(ctx context.Context, entries ...Entry) (err error) {
 	l.producer, err = l.target.NewProducerID(ctx)
 	for len(entries) > 0 && err == nil {
 		generation := l.State.Generation()
 		value, rest := encode(generation, entries, maxRecord)
 		_, err = l.write(ctx, value)
-		if l.State.Generation() == generation { // or else a claim has made it void
+		if l.State.Generation() == generation { // otherwise a new claim has made the record void, so write it again
 			entries = rest
 		}
 	}

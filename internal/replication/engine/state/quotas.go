@@ -7,7 +7,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 )
 
-// QuotasOf returns quotas as the state stores them, in order.
+// QuotasOf converts changes, each of which sets one quota, to the form that the state stores. It sorts them first, in
+// place, so that equal sets give equal lists.
 func QuotasOf(quotas []kadm.AlterClientQuotaEntry) (stored []Quota) {
 	slices.SortFunc(quotas, func(a, b kadm.AlterClientQuotaEntry) int {
 		return strings.Compare(a.Entity.String()+a.Ops[0].Key, b.Entity.String()+b.Ops[0].Key)

@@ -12,12 +12,12 @@ import (
 	"github.com/iggykafka/gateway/internal/replication/engine/cluster"
 )
 
-// snapshot begins a record whose other entries add up to the whole state, so that the records
-// before it can be deleted. Only a reader that has missed those applies it. A migration with
-// translated offsets has none, because its offset map is in the earlier records.
+// snapshot begins a record whose other entries add up to the whole state, so that the records before it can be deleted.
+// Only a reader that has missed those records applies it. A migration with translated offsets has no snapshots, because
+// its offset map is in the earlier records.
 type snapshot struct {
 	claim     Claim
-	claimedAt int64
+	claimedAt int64 // the offset of the claim's own record
 }
 
 func (*snapshot) kind() byte { return 19 }
@@ -51,6 +51,7 @@ func (s *State) entries() []Entry {
 	return slices.Concat(all, OwnershipEntries(slices.Collect(maps.Keys(s.OwnedKeys)), true), noteEntries("", s.Notes))
 }
 
+// entries returns the entries that rebuild a mirror's partition in a snapshot.
 func (p *Partition) entries(name cluster.Partition) []Entry {
 	all := []Entry{&Begin{Partition: name, UnixMs: p.BeganAtMs}, &Trimmed{name, p.SkippedBelow, p.DeletedBeforeCopy}, &ConfirmedEnd{name, p.ConfirmedEnd}, &Stop{name, p.StopReason}}
 	if p.KeysKnownAtMs != p.BeganAtMs {
@@ -79,9 +80,9 @@ func (p *Partition) entries(name cluster.Partition) []Entry {
 // minGrowth is the least number of bytes between two snapshots.
 const minGrowth = 1 << 20
 
-// DeleteOldEntries keeps the state topic of a migration with the same offsets at a small multiple of the
-// state's size. It deletes the records before the previous snapshot, not before the new one, so
-// that it does not overtake a reader.
+// DeleteOldEntries keeps the state topic of a migration with mirrors at a small multiple of the state's size. If the
+// topic has grown enough, it writes a snapshot. It then deletes only the records before the previous snapshot, so that
+// it does not overtake a process that is reading them.
 func (l *Log) DeleteOldEntries(ctx context.Context) error {
 	previous := l.State.lastSnapshot
 	if !l.State.Claim.SameOffsets || l.State.growth < max(minGrowth, 4*previous.size) {

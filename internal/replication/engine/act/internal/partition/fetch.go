@@ -41,9 +41,12 @@ type FoundNothing struct {
 }
 
 func (e FoundNothing) apply(m *Machine, now time.Time) Actions {
-	// A review may have seen the source's log reach further than this response says.
+	// A response can show a lower last stable offset than a review has seen. The machine has not caught up then,
+	// because records up to the review's offset are known to exist.
 	readableEndAtReview := m.ReadableAim()
 	caughtUp := m.position() >= max(e.LastStable, readableEndAtReview)
+	// An empty response is normal if there is nothing to copy. If other partitions have filled the response, the next
+	// fetch can follow at once. Otherwise the source has withheld records for no known reason.
 	switch {
 	case caughtUp, m.State() == HeldBack:
 		m.endOutage()
