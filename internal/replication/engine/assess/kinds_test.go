@@ -35,7 +35,7 @@ func newFollower(t *testing.T, replica bool) *follower {
 }
 
 func (f *follower) store(entries ...state.Entry) {
-	require.NoError(f.t, f.log.Note(f.t.Context(), entries...))
+	require.NoError(f.t, f.log.AppendDerived(f.t.Context(), entries...))
 }
 
 func changesOf[T observe.Item](settings []observe.ItemPair[T]) (lines []string) {

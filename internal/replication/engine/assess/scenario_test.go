@@ -91,7 +91,7 @@ type world struct {
 }
 
 func (w *world) store(entries ...state.Entry) {
-	require.NoError(w.t, w.log.Note(w.t.Context(), entries...))
+	require.NoError(w.t, w.log.AppendDerived(w.t.Context(), entries...))
 }
 
 func partitionOf(name string) (p cluster.Partition, is bool) {

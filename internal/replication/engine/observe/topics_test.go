@@ -145,7 +145,7 @@ func TestWhichCommitsAreCopies(t *testing.T) {
 	var stateFails atomic.Bool
 	o := observerOf(t, &fakeBroker{}, &fakeBroker{garbles: func(listing) bool { return stateFails.Load() }}, asReplica)
 	name, topic := cluster.Partition{Topic: "t"}, mirrored("t")
-	require.NoError(t, o.pair.StateLog.Note(t.Context(), &state.Adopt{Topic: "t"}, &state.Begin{Partition: name},
+	require.NoError(t, o.pair.StateLog.AppendDerived(t.Context(), &state.Adopt{Topic: "t"}, &state.Begin{Partition: name},
 		&state.Commit{Partition: name, Group: "g", Offset: 5, Confirmed: true}))
 	topic.Stored = o.pair.State().Topics["t"]
 	topic.Stored.Partitions[0].SetMirrorBounds(0, 9)

@@ -283,7 +283,7 @@ func (p *Pair) RecordPromotion(ctx context.Context, topic string, ends map[clust
 			entries = append(entries, &state.ConfirmedEnd{Partition: name, End: end})
 		}
 	}
-	return p.StateLog.Note(ctx, append(entries, &state.Finish{Topic: topic, Finished: true, FullyFinished: true})...)
+	return p.StateLog.AppendDerived(ctx, append(entries, &state.Finish{Topic: topic, Finished: true, FullyFinished: true})...)
 }
 
 // HasUnfinishedTopics reports whether a topic that a cluster may have is still being copied.

@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"math"
+	"strings"
 
 	"github.com/iggykafka/gateway/internal/replication/engine/cluster"
 	"github.com/iggykafka/gateway/internal/storage/format"
@@ -45,6 +46,9 @@ func decode(value []byte) (generation int64, entries []Entry, err error) {
 			return 0, nil, errMalformed
 		}
 		e.fields(&c)
+		if p, ok := e.(*Problem); ok {
+			e = carriedBy(p)
+		}
 		entries = append(entries, e)
 	}
 	if c.malformed {
@@ -105,7 +109,8 @@ func (c *codec) bytes(v []byte) {
 // fixed handles an integer that always takes eight bytes.
 func (c *codec) fixed(v *uint64) {
 	b := binary.BigEndian.AppendUint64(nil, *v)
-	if c.bytes(b); c.decoding {
+	c.bytes(b)
+	if c.decoding {
 		*v = binary.BigEndian.Uint64(b)
 	}
 }
@@ -115,14 +120,16 @@ func (c *codec) bool(v *bool) {
 	if *v {
 		n = 1
 	}
-	if c.int(&n); c.decoding {
+	c.int(&n)
+	if c.decoding {
 		*v = n != 0
 	}
 }
 
 func (c *codec) string(v *string) {
 	n := int64(len(*v))
-	if c.int(&n); c.decoding {
+	c.int(&n)
+	if c.decoding {
 		*v = string(c.take(n))
 	} else {
 		c.data = append(c.data, *v...)
@@ -133,7 +140,8 @@ func (c *codec) partition(p *cluster.Partition) {
 	c.string(&p.Topic)
 	index := int64(p.Index)
 	c.int(&index)
-	if c.require(index <= math.MaxInt32); c.decoding {
+	c.require(index <= math.MaxInt32)
+	if c.decoding {
 		p.Index = int32(index & math.MaxInt32)
 	}
 }
@@ -148,4 +156,47 @@ func list[T any](c *codec, items *[]T, item func(*T)) {
 		}
 		item(&(*items)[i])
 	}
+}
+
+// Releases up to 0.6.0 know no notes, and 0.5.0 no ownerships, and they refuse a kind of entry that they do not know.
+// So both are stored as a Problem without a message, which those releases read as the end of a problem that they do not
+// have. Their snapshots drop these entries. Without its ownerships, a replica removes less, and reports more.
+//
+// The subject begins with a byte with which no real subject begins:
+//
+//	ownership   0x00 key                         Retrying is true if the key is owned
+//	Note        0x01 topic 0x00 value 0x00 key   only the key can contain 0x00
+const (
+	ownershipPrefix = "\x00"
+	notePrefix      = "\x01"
+	noteSeparator   = "\x00"
+)
+
+func (*ownership) kind() byte { return new(Problem).kind() }
+func (*Note) kind() byte      { return new(Problem).kind() }
+
+// fields only encodes. An ownership is decoded as a Problem, which carriedBy converts.
+func (e *ownership) fields(c *codec) {
+	stored := Problem{Subject: ownershipPrefix + e.key, Retrying: e.owned}
+	stored.fields(c)
+}
+
+// fields only encodes. A Note is decoded as a Problem, which carriedBy converts.
+func (e *Note) fields(c *codec) {
+	value := strings.ReplaceAll(e.value, noteSeparator, " ")
+	stored := Problem{Subject: notePrefix + e.topic + noteSeparator + value + noteSeparator + e.key}
+	stored.fields(c)
+}
+
+// carriedBy returns the ownership or the Note that a decoded Problem stands for, or else the Problem itself.
+func carriedBy(p *Problem) Entry {
+	if key, ok := strings.CutPrefix(p.Subject, ownershipPrefix); ok {
+		return &ownership{key: key, owned: p.Retrying}
+	}
+	if rest, ok := strings.CutPrefix(p.Subject, notePrefix); ok {
+		topic, rest, _ := strings.Cut(rest, noteSeparator)
+		value, key, _ := strings.Cut(rest, noteSeparator)
+		return &Note{topic: topic, key: key, value: value}
+	}
+	return p
 }

@@ -43,7 +43,9 @@ func (c ComparisonProgress) String() string {
 // ComparisonProgress returns the progress of a partition. If its note is missing or unreadable, it returns the zero
 // value, which means that nothing has been compared.
 func (t *Topic) ComparisonProgress(partition int32) (c ComparisonProgress) {
-	if _, err := fmt.Sscan(t.Notes[ComparisonProgressNote(partition)], &c.ComparedAsOfMs, &c.Pass.BeganAtMs, &c.Pass.End, &c.Pass.Next, &c.Pass.SourceHasGaps); err != nil {
+	note := t.Notes[ComparisonProgressNote(partition)]
+	_, err := fmt.Sscan(note, &c.ComparedAsOfMs, &c.Pass.BeganAtMs, &c.Pass.End, &c.Pass.Next, &c.Pass.SourceHasGaps)
+	if err != nil {
 		return ComparisonProgress{}
 	}
 	return c

@@ -20,8 +20,9 @@ type Entry interface {
 // newEntry returns an empty entry of a kind, or nil if the kind is unknown. Kinds are stored, and must never change.
 func newEntry(kind byte) Entry {
 	for _, e := range []Entry{
-		&Claim{}, &Adopt{}, &Begin{}, &Intent{}, &Copied{}, &Skip{}, &Finish{}, &Commit{}, &Stop{}, &KeyStatus{}, &Stale{}, &Problem{},
-		&Claim{SameOffsets: true}, &Trimmed{}, &ConfirmedEnd{}, &Seen{}, &RecordsAsOf{}, &SourceSummary{}, &snapshot{}, &CommitStatus{}, &Forget{},
+		&Claim{}, &Adopt{}, &Begin{}, &Intent{}, &Copied{}, &Skip{}, &Finish{}, &Commit{}, &Stop{}, &KeyStatus{},
+		&Stale{}, &Problem{}, &Claim{SameOffsets: true}, &Trimmed{}, &ConfirmedEnd{}, &Seen{}, &RecordsAsOf{},
+		&SourceSummary{}, &snapshot{}, &CommitStatus{}, &Forget{},
 	} {
 		if e.kind() == kind {
 			return e
@@ -257,7 +258,10 @@ func (b *Batch) Add(r *cluster.Record) {
 		b.SourceRanges = append(b.SourceRanges, OffsetRange{r.Offset, 1})
 	}
 	content := contentOf(r)
-	b.NextPosition, b.ContentHash, b.TimestampsHash, b.LastRecordHash = r.Offset+1, b.ContentHash.mix(uint64(content)), b.TimestampsHash.WithTime(r), content.WithTime(r)
+	b.NextPosition = r.Offset + 1
+	b.ContentHash = b.ContentHash.mix(uint64(content))
+	b.TimestampsHash = b.TimestampsHash.WithTime(r)
+	b.LastRecordHash = content.WithTime(r)
 }
 
 // Count returns the number of records.

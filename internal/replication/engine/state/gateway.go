@@ -60,7 +60,8 @@ const KeepAliveInterval = 10 * time.Second
 // KeepAlive stores an entry without an effect if a command has stored nothing for KeepAliveInterval. A gateway takes a
 // command that stores nothing for dead, and takes over from it.
 func (l *Log) KeepAlive(ctx context.Context) error {
-	if claim := l.State.Claim; !claim.SameOffsets || claim.ByGateway() || time.Since(l.written) < KeepAliveInterval {
+	byCommandOnMirrors := l.State.Claim.SameOffsets && !l.State.Claim.ByGateway()
+	if !byCommandOnMirrors || time.Since(l.written) < KeepAliveInterval {
 		return nil
 	}
 	return l.Append(ctx, &Problem{})

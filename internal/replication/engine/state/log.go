@@ -50,12 +50,16 @@ func (l *Log) Refresh(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	switch err := l.readTo(ctx, b.End); {
+	err = l.readTo(ctx, b.End)
+	// An entry that needs a missing earlier one fails with errMissing. Deleted records would explain that.
+	lacksDeletedEntry := err != nil && b.Start > 0
+	deletedBeyondSnapshot := b.Start > l.State.lastSnapshot.offset
+	switch {
 	case err != nil && !errors.Is(err, errMissing):
 		return err
 	case l.superseded() != nil:
 		return l.superseded()
-	case b.Start > l.State.lastSnapshot.offset, err != nil && b.Start > 0:
+	case deletedBeyondSnapshot, lacksDeletedEntry:
 		return fmt.Errorf("the first %d records of the state topic %s were deleted", b.Start, l.ref.Topic)
 	default:
 		return err
@@ -66,7 +70,8 @@ func (l *Log) bounds(ctx context.Context, target *cluster.Cluster) (b cluster.Bo
 	err = target.Retry(ctx, func() error {
 		bounds, err := target.Bounds(ctx, []cluster.Partition{l.ref.Partition})
 		var exists bool
-		if b, exists = bounds[l.ref.Partition]; err == nil && !exists {
+		b, exists = bounds[l.ref.Partition]
+		if err == nil && !exists {
 			return fmt.Errorf("%s: %w", l.ref.Topic, cluster.ErrNoTopic)
 		}
 		return err
@@ -77,14 +82,16 @@ func (l *Log) bounds(ctx context.Context, target *cluster.Cluster) (b cluster.Bo
 // AwaitSuccessor returns once a later run has claimed the migration. It polls the state topic through target, which
 // must be a client of its own. After Claim, it may be called concurrently with all other methods.
 func (l *Log) AwaitSuccessor(ctx context.Context, target *cluster.Cluster, interval time.Duration) error {
-	for from, found := (cluster.Read{Ref: l.ref, Offset: l.own.offset}), false; !found; {
+	from := cluster.Read{Ref: l.ref, Offset: l.own.offset}
+	for found := false; !found; {
 		if err := backoff.Sleep(ctx, interval); err != nil {
 			return err
 		}
 		b, err := l.bounds(ctx, target)
 		if err == nil {
 			err = target.Scan(ctx, from, b.End, cluster.Uncommitted, func(r *cluster.Record) bool {
-				from.Offset, found = r.Offset+1, generationOf(r.Value) > l.own.generation
+				from.Offset = r.Offset + 1
+				found = generationOf(r.Value) > l.own.generation
 				return !found
 			})
 		}
@@ -110,7 +117,8 @@ func (l *Log) readTo(ctx context.Context, end int64) error {
 	}
 	next := l.end
 	err := l.scan(ctx, l.end, end, func(r *cluster.Record) (bool, error) {
-		err := l.State.fold(r.Offset, r.Value, r.Offset > next)
+		missed := r.Offset > next
+		err := l.State.fold(r.Offset, r.Value, missed)
 		next = r.Offset + 1
 		return l.superseded() == nil, err // the next run's entries would change partitions that are in use
 	})
@@ -197,9 +205,9 @@ func (l *Log) Append(ctx context.Context, entries ...Entry) error {
 	return l.append(ctx, entries, maxRecord)
 }
 
-// Note is Append for entries that any process can derive from the target. A Log without a claim must not store them, so
-// it only applies them to its State. They have nothing to do with the notes of [NoteEntry].
-func (l *Log) Note(ctx context.Context, entries ...Entry) error {
+// AppendDerived is Append for entries that any process can derive from the target. A Log without a claim must not store them, so
+// it only applies them to its State.
+func (l *Log) AppendDerived(ctx context.Context, entries ...Entry) error {
 	if l.own.generation == 0 {
 		return l.State.apply(l.State.claimed, entries)
 	}
@@ -212,7 +220,8 @@ func (l *Log) append(ctx context.Context, entries []Entry, recordLimit int) erro
 	for len(entries) > 0 && l.failed == nil {
 		var value []byte
 		value, entries = encode(l.own.generation, entries, recordLimit)
-		if _, l.failed = l.write(ctx, value); l.failed == nil {
+		_, l.failed = l.write(ctx, value)
+		if l.failed == nil {
 			l.failed = l.superseded()
 		}
 	}

@@ -215,7 +215,8 @@ func (e *SourceSummary) fields(c *codec) {
 		})
 		c.string(&q.Key)
 		bits := math.Float64bits(q.Value)
-		if c.fixed(&bits); c.decoding {
+		c.fixed(&bits)
+		if c.decoding {
 			q.Value = math.Float64frombits(bits)
 			c.require(!math.IsNaN(q.Value))
 		}

@@ -1,17 +1,9 @@
 package state
 
-import (
-	"strconv"
-	"strings"
-)
+import "strconv"
 
 // This file has the notes. A note is a named string that belongs to one topic's copy, or to the whole migration. Notes
 // let a release store something new without a new kind of entry, which earlier releases could not read.
-
-// notePrefix begins the subject of a Problem that is no problem, but holds a note. The entry has no
-// message, so releases up to 0.6.0 read it as the end of a problem that they do not have. Their
-// snapshots drop it.
-const notePrefix = "\x01"
 
 // The keys of the notes about the whole migration.
 const (
@@ -48,10 +40,11 @@ func (t *Topic) PurgedCount(partition int32) int64 {
 // NoTopic stands for the topic in a note that concerns the whole migration or replica.
 const NoTopic = ""
 
+// Note is the entry that sets a note. An empty value removes the note.
+type Note struct{ topic, key, value string }
+
 // NoteEntry returns the entry that sets a note of a topic's copy, or of [NoTopic]. An empty value removes it.
-func NoteEntry(topic, key, value string) Entry {
-	return &Problem{Subject: notePrefix + topic + "\x00" + strings.ReplaceAll(value, "\x00", " ") + "\x00" + key}
-}
+func NoteEntry(topic, key, value string) Entry { return &Note{topic: topic, key: key, value: value} }
 
 // EntriesToSetNote returns the entry that sets a note. It returns none if the note has that value already, or if the
 // state lacks the topic.
@@ -75,21 +68,18 @@ func (s *State) notesOf(topic string) *map[string]string {
 	return nil
 }
 
-// note applies an entry of NoteEntry, and reports whether it is one.
-func (s *State) note(e *Problem) bool {
-	text, is := strings.CutPrefix(e.Subject, notePrefix)
-	topic, text, _ := strings.Cut(text, "\x00")
-	value, key, _ := strings.Cut(text, "\x00")
-	switch notes := s.notesOf(topic); {
-	case !is || notes == nil:
-	case value == "":
-		delete(*notes, key)
+func (e *Note) apply(s *State, _ position) error {
+	notes := s.notesOf(e.topic)
+	switch {
+	case notes == nil: // the note of a topic that is not in the state is ignored
+	case e.value == "":
+		delete(*notes, e.key)
 	case *notes == nil:
-		*notes = map[string]string{key: value}
+		*notes = map[string]string{e.key: e.value}
 	default:
-		(*notes)[key] = value
+		(*notes)[e.key] = e.value
 	}
-	return is
+	return nil
 }
 
 func noteEntries(topic string, notes map[string]string) (entries []Entry) {

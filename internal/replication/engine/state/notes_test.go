@@ -28,3 +28,9 @@ func TestNotesNeedNoNewVersion(t *testing.T) {
 		require.Empty(t, s.EntriesToSetNote("orders", PurgedCountNote(1), "7"))
 	}
 }
+
+func TestNoteIsStoredAsAProblemWithoutAMessage(t *testing.T) {
+	value, _ := encode(1, []Entry{NoteEntry("orders", "a\x00key", "a\x00value")}, maxRecord)
+	stored, _ := encode(1, []Entry{&Problem{Subject: "\x01orders\x00a value\x00a\x00key"}}, maxRecord)
+	require.Equal(t, stored, value)
+}

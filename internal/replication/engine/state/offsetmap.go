@@ -52,15 +52,21 @@ const (
 // add appends a span, whose Copied entry is at the given position.
 func (m *offsetMap) add(s Span, at position) {
 	if n := len(m.sections); n > 0 {
-		if last := &m.sections[n-1]; last.end == s.Source && last.target+last.end-last.source == s.Target {
+		last := &m.sections[n-1]
+		continuesLast := last.end == s.Source && last.target+last.end-last.source == s.Target
+		if continuesLast {
 			last.end += s.Count
 			return
 		}
 	}
 	m.spans++
-	if m.sections = append(m.sections, section{s.Source, s.Source + s.Count, s.Target, 1, at}); len(m.sections) < maxSections {
-		return
+	m.sections = append(m.sections, section{source: s.Source, end: s.Source + s.Count, target: s.Target, spans: 1, from: at})
+	if len(m.sections) >= maxSections {
+		m.mergeOldSections()
 	}
+}
+
+func (m *offsetMap) mergeOldSections() {
 	old, kept := len(m.sections)-recentSections, m.sections[:1]
 	for _, next := range m.sections[1:old] {
 		if last := &kept[len(kept)-1]; last.spans+next.spans <= m.spans/mergedFraction {
@@ -84,22 +90,33 @@ func (l *Log) Spans(ctx context.Context, name cluster.Partition, offset int64, v
 			}
 			continue
 		}
-		more, complete := true, false
-		if err := l.copies(ctx, name, s.from, func(span Span) bool {
-			end := span.Source + span.Count
-			if end > max(offset, s.source) {
-				more = visit(span)
-			}
-			complete = end >= s.end
-			return more && !complete
-		}); err != nil || !more {
+		more, err := l.readSection(ctx, name, s, offset, visit)
+		if err != nil || !more {
 			return err
-		}
-		if !complete {
-			return fmt.Errorf("the state topic %s lacks a part of the offset map of %s", l.ref.Topic, name)
 		}
 	}
 	return nil
+}
+
+// readSection is Spans for one merged section, whose spans it reads from the state topic. more is false if visit has
+// returned false.
+func (l *Log) readSection(
+	ctx context.Context, name cluster.Partition, s section, offset int64, visit func(Span) bool,
+) (more bool, err error) {
+	more = true
+	reachedEnd := false
+	err = l.copies(ctx, name, s.from, func(span Span) bool {
+		end := span.Source + span.Count
+		if end > max(offset, s.source) { // the first entry may begin with spans of the previous section
+			more = visit(span)
+		}
+		reachedEnd = end >= s.end
+		return more && !reachedEnd
+	})
+	if err == nil && more && !reachedEnd {
+		err = fmt.Errorf("the state topic %s lacks a part of the offset map of %s", l.ref.Topic, name)
+	}
+	return more, err
 }
 
 // Translate returns the target offset of the first copied record at or after a source offset, or the

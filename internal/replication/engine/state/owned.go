@@ -1,37 +1,32 @@
 package state
 
-import (
-	"context"
-	"strings"
-)
+import "context"
 
-// ownPrefix begins the subject of a Problem that is no problem, but says whether a replica owns an ACL,
-// a quota, a user or a config. No real subject begins with it. The entry has no message, so release
-// 0.5.0 reads it as the end of a problem that it does not have. Its snapshots drop these entries, after
-// which a replica removes less, and reports more.
-const ownPrefix = "\x00"
+// ownership is the entry that says whether a replica owns an ACL, a quota, a user or a config of the target. A replica
+// owns what it has copied or taken over, and leaves the target's other items alone.
+type ownership struct {
+	key   string // identifies the item
+	owned bool
+}
 
 // OwnershipEntries returns the entries that add keys to [State.OwnedKeys], or remove them.
 func OwnershipEntries(keys []string, owned bool) (entries []Entry) {
 	for _, key := range keys {
-		entries = append(entries, &Problem{Subject: ownPrefix + key, Retrying: owned})
+		entries = append(entries, &ownership{key: key, owned: owned})
 	}
 	return entries
 }
 
-// own applies an entry of OwnershipEntries, and reports whether it is one.
-func (s *State) own(e *Problem) bool {
-	key, is := strings.CutPrefix(e.Subject, ownPrefix)
+func (e *ownership) apply(s *State, _ position) error {
 	switch {
-	case !is:
-	case !e.Retrying:
-		delete(s.OwnedKeys, key)
+	case !e.owned:
+		delete(s.OwnedKeys, e.key)
 	case s.OwnedKeys == nil:
-		s.OwnedKeys = map[string]bool{key: true}
+		s.OwnedKeys = map[string]bool{e.key: true}
 	default:
-		s.OwnedKeys[key] = true
+		s.OwnedKeys[e.key] = true
 	}
-	return is
+	return nil
 }
 
 // Interject stores entries of OwnershipEntries and NoteEntry for an operator's command. It writes them in the current

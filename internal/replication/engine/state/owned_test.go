@@ -15,11 +15,10 @@ func TestOwnershipNeedsNoNewVersion(t *testing.T) {
 	problems := len(whole.Problems)
 	value, _ := encode(1, append(OwnershipEntries([]string{"user alice", "user bob"}, true), OwnershipEntries([]string{"user bob"}, false)...), maxRecord)
 	require.EqualValues(t, 2, value[0])
-	_, entries, err := decode(value)
-	require.NoError(t, err)
-	for _, e := range entries {
-		require.Empty(t, e.(*Problem).Message, "release 0.5.0 would report it")
-	}
+	stored, _ := encode(1, []Entry{
+		&Problem{Subject: "\x00user alice", Retrying: true}, &Problem{Subject: "\x00user bob", Retrying: true}, &Problem{Subject: "\x00user bob"},
+	}, maxRecord)
+	require.Equal(t, stored, value, "release 0.5.0 reads problems, and would report any with a message")
 	require.NoError(t, whole.fold(8, value, false))
 	require.Equal(t, map[string]bool{"user alice": true}, whole.OwnedKeys)
 	require.Len(t, whole.Problems, problems)

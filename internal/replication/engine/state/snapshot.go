@@ -43,17 +43,22 @@ func (s *State) entries() []Entry {
 		for index, p := range t.Partitions {
 			all = append(all, p.entries(cluster.Partition{Topic: name, Index: index})...)
 		}
-		all = append(append(all, &Finish{name, t.Finished, t.FullyFinished}), noteEntries(name, t.Notes)...)
+		all = append(all, &Finish{name, t.Finished, t.FullyFinished})
+		all = append(all, noteEntries(name, t.Notes)...)
 	}
 	for _, p := range s.Problems {
 		all = append(all, &p)
 	}
-	return slices.Concat(all, OwnershipEntries(slices.Collect(maps.Keys(s.OwnedKeys)), true), noteEntries("", s.Notes))
+	owned := OwnershipEntries(slices.Collect(maps.Keys(s.OwnedKeys)), true)
+	return slices.Concat(all, owned, noteEntries(NoTopic, s.Notes))
 }
 
 // entries returns the entries that rebuild a mirror's partition in a snapshot.
 func (p *Partition) entries(name cluster.Partition) []Entry {
-	all := []Entry{&Begin{Partition: name, UnixMs: p.BeganAtMs}, &Trimmed{name, p.SkippedBelow, p.DeletedBeforeCopy}, &ConfirmedEnd{name, p.ConfirmedEnd}, &Stop{name, p.StopReason}}
+	all := []Entry{
+		&Begin{Partition: name, UnixMs: p.BeganAtMs}, &Trimmed{name, p.SkippedBelow, p.DeletedBeforeCopy},
+		&ConfirmedEnd{name, p.ConfirmedEnd}, &Stop{name, p.StopReason},
+	}
 	if p.KeysKnownAtMs != p.BeganAtMs {
 		all = append(all, &KeyStatus{name, p.KeysKnownAtMs}) // before Stale, which it would replace
 	}

@@ -63,7 +63,7 @@ func (s *auditScene) advance(_ context.Context, m observe.MirrorRange, pass stat
 }
 
 func (s *auditScene) store(entries ...state.Entry) {
-	require.NoError(s.t, s.log.Note(s.t.Context(), entries...))
+	require.NoError(s.t, s.log.AppendDerived(s.t.Context(), entries...))
 }
 
 func (s *auditScene) restart() {

@@ -104,8 +104,7 @@ func (m *Machine) abandon(cause error) Actions {
 	if m.IsMirror() {
 		// The source may have been restored from a backup. This note keeps runs from copying its old ACLs, users and
 		// committed offsets.
-		const allTopics = ""
-		entries = append(entries, state.NoteEntry(allTopics, state.LostTailNote, m.Name().String()))
+		entries = append(entries, state.NoteEntry(state.NoTopic, state.LostTailNote, m.Name().String()))
 	}
 	return Actions{Entries: entries}
 }

@@ -65,7 +65,7 @@ type story struct {
 }
 
 func (s *story) store(entries ...state.Entry) {
-	require.NoError(s.t, s.log.Note(s.t.Context(), entries...))
+	require.NoError(s.t, s.log.AppendDerived(s.t.Context(), entries...))
 }
 
 func (s *story) begin(d *datadriven.TestData) {
@@ -214,7 +214,7 @@ func describe(e state.Entry) string {
 			return "that the keys are unknown"
 		}
 		return "that the keys are equal"
-	case *state.Problem:
+	case *state.Note:
 		return "a note"
 	}
 	return reflect.TypeOf(e).Elem().Name()
