@@ -38,23 +38,38 @@ func (a *assessor) checkCommits() {
 // target. There are none unless a replica does the copying, or did until the finish command took over. It also returns the
 // differences between the commits of both sides, except those that already show as a group's lag.
 func ReconcileCommits(snapshot *observe.Snapshot, copiedByReplica bool) (removals []commitPair, differences []Problem) {
-	// reconcileItems reports each differing pair that the rules do not skip. It also returns the pair as a change if the
-	// run may change it, the target's commit is a copy, and the source has lost no tail.
-	rules := itemRules[observe.Commit]{subject: GroupsSubject, waitsAfterLostTail: true}
-	rules.countsAsOwned = func(commit observe.Commit) bool { return commit.CountsAsCopied }
-	rules.skipsDifference = func(commit commitPair) bool {
-		if commit.Source == nil {
-			// Without a replica, groups switch one by one, so it is normal that some make their own commits on the target.
-			return !copiedByReplica && !commit.Target.CountsAsCopied
-		}
-		return !waitsToMoveBack(commit, snapshot.State) // the run copies any other commit in another step
+	if !snapshot.CommitComparison.Present() {
+		return nil, nil
 	}
-	// The reconciler below has no Gateway, so it never takes the run for a replica, and asks this rule instead.
-	// Only a replica may remove a commit. Any run may move one back, once the operator has accepted the lost tail.
-	rules.nonReplicaMayChange = func(commit commitPair) bool { return copiedByReplica || commit.Source != nil }
+	var items []candidate[observe.Commit]
+	for _, commit := range snapshot.CommitComparison.Value.Pairs {
+		if commit.Equal || isExpected(commit, snapshot.State, copiedByReplica) {
+			continue
+		}
+		item := candidate[observe.Commit]{ItemPair: commit, ownedByRule: commit.Target.CountsAsCopied}
+		// Only a replica may remove a commit. Any run may move one back, once the operator has accepted the lost tail.
+		if commit.Source == nil && !copiedByReplica {
+			item.whyKeepTarget = onlyAddsMessage
+		}
+		items = append(items, item)
+	}
 	r := &reconciler{SettingRules: SettingRules{State: snapshot.State}}
-	removals = reconcileItems(r, rules, snapshot.CommitComparison.Presence, snapshot.CommitComparison.Value)
+	rules := itemRules{
+		subject: GroupsSubject, runMayChange: true, waitsAfterLostTail: true,
+		sourceListed: snapshot.CommitComparison.Value.SourceListed,
+	}
+	removals = reconcileItems(r, rules, items)
 	return removals, r.Differences
+}
+
+// isExpected reports whether a difference between two commits needs neither a report nor a removal. That is so for
+// every commit that the target lacks.
+func isExpected(commit commitPair, stored *state.State, copiedByReplica bool) bool {
+	if commit.Source == nil {
+		// Without a replica, groups switch one by one, so it is normal that some make their own commits on the target.
+		return !copiedByReplica && !commit.Target.CountsAsCopied
+	}
+	return !waitsToMoveBack(commit, stored) // the run copies any other commit in another step
 }
 
 // waitsToMoveBack reports whether the source's commit is below the copied one after a lost tail. A run then moves no group

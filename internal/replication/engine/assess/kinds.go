@@ -8,9 +8,8 @@ import (
 	"github.com/iggykafka/gateway/internal/replication/engine/observe"
 )
 
-// This file reconciles ACLs, quotas, users and topics. For each kind it fills in itemRules and calls reconcileItems, which
-// reports the differences, and returns the pairs that the run may change. By default only a replica may, and only if
-// the target lacks the item or the replica owns it. The rules make exceptions.
+// This file reconciles ACLs, quotas, users and topics. Only a replica changes the first three here, and only if the
+// target lacks the item or the replica owns it; see reconcileItems. Differences between topics are only reported.
 
 type (
 	aclPair    = observe.ItemPair[observe.ACL]
@@ -20,11 +19,21 @@ type (
 	commitPair = observe.ItemPair[observe.Commit]
 )
 
-// accessRules returns the rules for ACLs or quotas. For a run that is not a replica, package act copies the source's
-// items, so the only differences left to report here are the items that the source lacks.
-func accessRules[T observe.Item](r *reconciler, subject, keyPrefix string) itemRules[T] {
-	addedElsewhere := func(item observe.ItemPair[T]) bool { return !r.isReplica() && item.Source != nil }
-	return itemRules[T]{subject: subject, keyPrefix: keyPrefix, waitsAfterLostTail: true, skipsDifference: addedElsewhere}
+// reconcileAccess returns the changes of the ACLs or of the quotas.
+func reconcileAccess[T observe.Item](
+	r *reconciler, subject, keyPrefix string, comparison observe.Comparison[T],
+) []observe.ItemPair[T] {
+	items := candidatesOf(comparison.Pairs)
+	// For a run that is not a replica, package act copies the source's items. So the only differences left to report
+	// here are the items that the source lacks.
+	if !r.isReplica() {
+		items = slices.DeleteFunc(items, func(item candidate[T]) bool { return item.Source != nil })
+	}
+	rules := itemRules{
+		subject: subject, keyPrefix: keyPrefix, sourceListed: comparison.SourceListed,
+		runMayChange: r.isReplica(), waitsAfterLostTail: true,
+	}
+	return reconcileItems(r, rules, items)
 }
 
 func (r *reconciler) reconcileUsers(fact observe.Fact[observe.UserComparison]) []userPair {
@@ -38,16 +47,24 @@ func (r *reconciler) reconcileUsers(fact observe.Fact[observe.UserComparison]) [
 		r.addDifference(UserSubject, "the passwords of copied users may be out of date, "+
 			"because the source does not reveal credentials: %s", users.WhyNoCredentials)
 	}
-	rules := itemRules[observe.User]{
-		subject:            UserSubject,
-		keyPrefix:          observe.UserKeyPrefix,
-		waitsAfterLostTail: true,
-		adoptionAdvice:     "it is a local user, which follows the source once migrate adopt has adopted it",
-		whyKeepTarget:      func(user userPair) string { return r.whyKeepTargetUser(user, users) },
+	if !fact.Present() {
+		return nil
 	}
-	return reconcileItems(r, rules, fact.Presence, users.Comparison)
+	items := candidatesOf(users.Pairs)
+	for i, user := range users.Pairs {
+		if r.isReplica() && !user.Equal {
+			items[i].whyKeepTarget = r.whyKeepTargetUser(user, users)
+		}
+	}
+	rules := itemRules{
+		subject: UserSubject, keyPrefix: observe.UserKeyPrefix, sourceListed: users.SourceListed,
+		runMayChange: r.isReplica(), waitsAfterLostTail: true,
+		adoptionAdvice: "it is a local user, which follows the source once migrate adopt has adopted it",
+	}
+	return reconcileItems(r, rules, items)
 }
 
+// whyKeepTargetUser returns why a replica must not change a user that differs, or "".
 func (r *reconciler) whyKeepTargetUser(user userPair, users observe.UserComparison) string {
 	principal := security.User(user.Either().Name).String()
 	switch {
@@ -65,12 +82,14 @@ func (r *reconciler) whyKeepTargetUser(user userPair, users observe.UserComparis
 // reportTopics reports the topics that only the target has, or that have more partitions there. It changes nothing: a run
 // creates topics and partitions before it copies, and never deletes any. Every pair has a Target.
 func (r *reconciler) reportTopics(topics observe.Fact[observe.Comparison[observe.TopicShape]]) {
-	rules := itemRules[observe.TopicShape]{subject: TopicsSubject, whyKeepTarget: explainExtraPartitions}
-	rules.skipsDifference = r.isHarmless
-	// This only selects the message, because the changes that reconcileItems returns are dropped. Without it, a run that
-	// is not a replica would report "migrate run only adds" in place of the advice from explainExtraPartitions.
-	rules.nonReplicaMayChange = func(topicPair) bool { return true }
-	reconcileItems(r, rules, topics.Presence, topics.Value)
+	if !topics.Present() {
+		return
+	}
+	for _, topic := range topics.Value.Pairs {
+		if !topic.Equal && !r.isHarmless(topic) {
+			r.addDifference(TopicsSubject, "%s; %s", describeDifference(topic), adviceOnTopic(topic))
+		}
+	}
 }
 
 // isHarmless reports whether a difference between two topics needs no report.
@@ -81,9 +100,10 @@ func (r *reconciler) isHarmless(topic topicPair) bool {
 	return topic.Target.PartitionCount < topic.Source.PartitionCount // the run adds them
 }
 
-func explainExtraPartitions(topic topicPair) string {
+// adviceOnTopic says what to do about a topic that only the target has, or that has more partitions there.
+func adviceOnTopic(topic topicPair) string {
 	if topic.Source == nil {
-		return "" // the topic stays anyway, because no run owns it
+		return notCopiedMessage
 	}
 	return fmt.Sprintf("it has %d partitions there, not %d, so producers would map keys to others; "+
 		"add those on the source; if the source has lost them, %s",

@@ -19,15 +19,11 @@ import (
 //
 // An itemReconciler handles one kind of item. The keys of a kind share a keyPrefix, which is empty if they are not stored.
 
-// owns reports whether the run owns an item, either by a rule of its kind or because the state lists its key.
-func (r *itemReconciler[T]) owns(item observe.ItemPair[T], key string) bool {
-	return r.ownsByRule(item) || (r.rules.keyPrefix != "" && r.State.OwnedKeys[key])
-}
-
-// ownsByRule reports whether an item is owned without being listed in the state. For example, a run creates a mirror
-// with its configs, but lists them only when it first compares them. Until then, all configs of that mirror are owned.
-func (r *itemReconciler[T]) ownsByRule(item observe.ItemPair[T]) bool {
-	return item.Target != nil && r.rules.countsAsOwned != nil && r.rules.countsAsOwned(*item.Target)
+// owns reports whether the run owns an item, either because the state lists its key, or by a rule of its kind. For
+// example, a run creates a mirror with its configs, but lists them only when it first compares them. Until then, all
+// configs of that mirror are owned by rule.
+func (r *itemReconciler[T]) owns(item candidate[T], key string) bool {
+	return item.ownedByRule || (r.rules.keyPrefix != "" && r.State.OwnedKeys[key])
 }
 
 // own records that the replica owns an item, and has copied the values with these fingerprints.
@@ -45,8 +41,7 @@ func (r *itemReconciler[T]) own(key, fingerprints string) {
 // still have them, so the keys stay. All runs share the stored keys, so only a run that may change this kind of item gives
 // any up. For example, only a replica gives up the key of an ACL.
 func (r *itemReconciler[T]) disownAllBut(existingKeys map[string]bool) {
-	mayChangeKind := r.isReplica() || r.rules.nonReplicaMayChange != nil
-	if r.rules.keyPrefix == "" || !r.sourceListed || !mayChangeKind {
+	if r.rules.keyPrefix == "" || !r.rules.sourceListed || !r.rules.runMayChange {
 		return
 	}
 	for key := range r.State.OwnedKeys {
@@ -68,7 +63,7 @@ func fingerprint(item observe.Item) string {
 
 // fingerprintsForChange returns the fingerprints to store for an item that is about to be changed. If a later run
 // finds a value with one of these on the target, it is a copy. Any other value is an operator's edit.
-func (r *itemReconciler[T]) fingerprintsForChange(item observe.ItemPair[T]) string {
+func (r *itemReconciler[T]) fingerprintsForChange(item candidate[T]) string {
 	switch {
 	case item.Source == nil:
 		return fingerprint(*item.Target)
@@ -83,8 +78,8 @@ func (r *itemReconciler[T]) fingerprintsForChange(item observe.ItemPair[T]) stri
 //
 // An item that is owned by rule never counts as edited. Say that a mirror is deleted and created again. Its configs have the
 // same keys as before, so the state may still have the old mirror's fingerprints, which say nothing about the new values.
-func (r *itemReconciler[T]) copyWasEdited(item observe.ItemPair[T]) bool {
-	return !r.ownsByRule(item) && r.editedOnTarget(*item.Target)
+func (r *itemReconciler[T]) copyWasEdited(item candidate[T]) bool {
+	return !item.ownedByRule && r.editedOnTarget(*item.Target)
 }
 
 // editedOnTarget reports whether an item of the target is known to have another value than was copied.

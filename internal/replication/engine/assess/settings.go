@@ -57,10 +57,12 @@ func Reconcile(settings observe.Settings, rules SettingRules) Changes {
 	if acls.Value.UnenforcedCount > 0 { // the source has ACLs, and the target no authorizer
 		r.addDifference(ACLSubject, unenforcedFormat, acls.Value.UnenforcedCount)
 	}
-	aclRules := accessRules[observe.ACL](r, ACLSubject, observe.ACLKeyPrefix)
-	r.ACLs = reconcileItems(r, aclRules, acls.Presence, acls.Value.Comparison)
-	quotaRules := accessRules[observe.Quota](r, QuotaSubject, observe.QuotaKeyPrefix)
-	r.Quotas = reconcileItems(r, quotaRules, quotas.Presence, quotas.Value.Comparison)
+	if acls.Present() {
+		r.ACLs = reconcileAccess(r, ACLSubject, observe.ACLKeyPrefix, acls.Value.Comparison)
+	}
+	if quotas.Present() {
+		r.Quotas = reconcileAccess(r, QuotaSubject, observe.QuotaKeyPrefix, quotas.Value.Comparison)
+	}
 	r.Users = r.reconcileUsers(settings.Users)
 	r.reportTopics(settings.Topics)
 	// Ignore a cluster-wide default that an operator has set on the target to match the source's server.properties.
