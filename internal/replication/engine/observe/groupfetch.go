@@ -55,7 +55,7 @@ func (r *groupReader) fetchSource(ctx context.Context, snapshot *Snapshot) (map[
 	if err != nil {
 		return nil, err
 	}
-	snapshot.GroupListing = r.listingFact(r.source, listing)
+	snapshot.GroupListing = r.listingFact(listing)
 	r.sourceGroups = r.relevantGroups(snapshot, names, offsets)
 	return offsets, nil
 }
@@ -93,11 +93,11 @@ func (r *groupReader) recheckTopics(ctx context.Context, snapshot *Snapshot, gro
 	return err
 }
 
-// listingFact turns a listing into a fact, which is unknown if that side's list was marked as incomplete.
-func (r *groupReader) listingFact(side *lister, listing GroupListing) Fact[GroupListing] {
+// listingFact turns the source's listing into a fact, which is unknown if the list was marked as incomplete.
+func (r *groupReader) listingFact(listing GroupListing) Fact[GroupListing] {
 	fact := PresentFact(listing, r.unknownTimes.roundBeganAt)
-	if side.whyIncomplete != nil {
-		fact.Certainty = r.unknownTimes.unknown(side.Name, side.whyIncomplete)
+	if r.source.whyIncomplete != nil {
+		fact.Certainty = r.unknownTimes.unknown(r.source.Name, r.source.whyIncomplete)
 	}
 	return fact
 }

@@ -94,12 +94,9 @@ func (o *Observer) AddTargetOffsets(ctx context.Context, snapshot *Snapshot) err
 	return err
 }
 
-// TargetGroups returns all groups of the target, selected or not, with their offsets there.
+// TargetGroups returns all groups of the target, selected or not, with their offsets there. The listing is unknown if
+// it may lack some. It does not track for how long a fact has been unknown: every fact dates from the snapshot.
 func (o *Observer) TargetGroups(ctx context.Context, snapshot *Snapshot) ([]*Group, Fact[GroupListing], error) {
-	// unknownTimes remembers since when each fact has been unknown, and must be told once of each new snapshot.
-	if snapshot.TargetOnly { // otherwise it was told when the source's groups were read
-		o.groups.unknownTimes.beginRound(snapshot.BeganAt)
-	}
 	target := o.groups.target
 	expected := slices.Collect(maps.Keys(snapshot.State.CopiedGroups()))
 	listing, err := target.allGroups(ctx, snapshot.TargetMetadata, expected...)
@@ -113,7 +110,11 @@ func (o *Observer) TargetGroups(ctx context.Context, snapshot *Snapshot) ([]*Gro
 		group.HasTargetMembers = target.hasMembers(name)
 		groups = append(groups, group)
 	}
-	return groups, o.groups.listingFact(target, listing), err
+	listed := PresentFact(listing, snapshot.BeganAt)
+	if target.whyIncomplete != nil {
+		listed.Certainty = Certainty{Since: snapshot.BeganAt, Err: target.whyIncomplete}
+	}
+	return groups, listed, err
 }
 
 func targetGroup(snapshot *Snapshot, name string, offsets cluster.GroupOffsets) *Group {
@@ -122,7 +123,7 @@ func targetGroup(snapshot *Snapshot, name string, offsets cluster.GroupOffsets) 
 		group.Certainty = Certainty{Since: snapshot.BeganAt, Err: fmt.Errorf("its offsets cannot be read: %w", offsets.Err)}
 	}
 	for _, commit := range offsets.Sorted() {
-		if nothingCommitted := commit.At < 0; nothingCommitted {
+		if commit.At < 0 { // nothing is committed
 			continue
 		}
 		partition := cluster.Partition{Topic: commit.Topic, Index: commit.Partition}

@@ -22,7 +22,8 @@ import (
 func (t Target) AddACLs(ctx context.Context, missing []observe.ACL, f *assess.Findings) (added int, _ error) {
 	// Denials first, so that neither an interruption nor a refusal leaves more allowed than on the source.
 	denials := slices.DeleteFunc(slices.Clone(missing), func(a observe.ACL) bool { return !a.Denies() })
-	for _, acls := range [][]observe.ACL{denials, slices.DeleteFunc(missing, observe.ACL.Denies)} {
+	allowances := slices.DeleteFunc(missing, observe.ACL.Denies)
+	for _, acls := range [][]observe.ACL{denials, allowances} {
 		for chunk := range slices.Chunk(acls, aclsPerRequest) {
 			created, err := t.createACLs(ctx, chunk, f)
 			added += created
@@ -77,10 +78,12 @@ func (t Target) createACLs(ctx context.Context, acls []observe.ACL, f *assess.Fi
 // to a run inside the target gateway.
 func (t Target) MayThrottleCopy(entity kadm.ClientQuotaEntity) bool {
 	clientID, _ := t.Pair.Target.Client.OptValue(kgo.ClientID).(string)
+	// These are the run's own names, by the type of a component. Its IP address is unknown, and so matches any.
 	own := map[string]string{"user": cmp.Or(t.Pair.Options.TargetUser, "ANONYMOUS"), "client-id": clientID, "ip": "*"}
-	return !t.Pair.Options.InGateway() && !slices.ContainsFunc(entity, func(c kadm.ClientQuotaEntityComponent) bool {
-		return c.Name != nil && !pair.Match(own[c.Type], *c.Name)
-	})
+	namesAnotherClient := func(c kadm.ClientQuotaEntityComponent) bool {
+		return c.Name != nil && !pair.Match(own[c.Type], *c.Name) // a nil Name is the default for all clients
+	}
+	return !t.Pair.Options.InGateway() && !slices.ContainsFunc(entity, namesAnotherClient)
 }
 
 // AlterQuotas sets or validates quotas, and counts those that the target accepts.

@@ -47,9 +47,9 @@ type TopicConfigs struct {
 func (p *Profile) ConfigsFor(ctx context.Context, t *observe.Topic, f *assess.Findings) (TopicConfigs, error) {
 	c, source := TopicConfigs{Final: cluster.Configs{}}, t.SourceConfigs.Value
 	for name, value := range source.Effective.WithImpliedDefaults() {
-		byDefault, known := p.Defaults[name]
 		_, overridden := source.Overrides[name]
-		if differs := known && byDefault != value || len(p.Defaults) == 0 && held[name] != ""; cluster.IsClusterSpecific(name) || !overridden && !differs {
+		needed := overridden || p.defaultMayDiffer(name, value)
+		if !needed || cluster.IsClusterSpecific(name) {
 			continue
 		}
 		switch why, err := p.refuses(ctx, name, value); {
@@ -79,6 +79,16 @@ func (p *Profile) ConfigsFor(ctx context.Context, t *observe.Topic, f *assess.Fi
 		}
 	}
 	return c, nil
+}
+
+// defaultMayDiffer reports whether the target's default for a config differs from the source's. If the target's
+// defaults are unknown, it assumes so for the held configs, which decide what a topic accepts and keeps.
+func (p *Profile) defaultMayDiffer(name, sourceDefault string) bool {
+	if len(p.Defaults) == 0 {
+		return held[name] != ""
+	}
+	targetDefault, known := p.Defaults[name]
+	return known && targetDefault != sourceDefault
 }
 
 // SetConfigs gives a target topic the wanted overrides, and removes all others.

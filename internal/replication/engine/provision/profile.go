@@ -75,14 +75,16 @@ func (p *Profile) readBroker(ctx context.Context, broker int32) error {
 func (p *Profile) readStorage(ctx context.Context, broker int32) error {
 	dirs, err := p.target.Admin.DescribeBrokerLogDirs(ctx, broker, kadm.TopicsSet{p.probe: {0: {}}})
 	for name, dir := range dirs {
-		p.Iggy, p.FreeBytes = p.Iggy || cluster.OnIggy(name), p.FreeBytes+max(0, dir.UsableBytes)
+		p.Iggy = p.Iggy || cluster.OnIggy(name)
+		p.FreeBytes += max(0, dir.UsableBytes)
 	}
 	return err
 }
 
 // ReadDefaults reads the Defaults again. It returns only a fatal error.
 func (p *Profile) ReadDefaults(ctx context.Context) error {
-	if err := p.target.Retry(ctx, func() error { return p.readDefaults(ctx, 0) }); cluster.IsFatal(ctx, err) {
+	err := p.target.Retry(ctx, func() error { return p.readDefaults(ctx, 0) })
+	if cluster.IsFatal(ctx, err) {
 		return err
 	}
 	return nil
@@ -109,7 +111,7 @@ func (p *Profile) Validate(ctx context.Context, name string, partitions int, c c
 // refuses returns why the target does not accept a config, or nil. It finds out by validating a topic with only that
 // config, and remembers the answer. err is a fatal error.
 func (p *Profile) refuses(ctx context.Context, name, value string) (why, err error) {
-	if replicas, _ := strconv.Atoi(value); name == "min.insync.replicas" && !p.Gateway && replicas > p.Brokers {
+	if p.needsMoreBrokers(name, value) {
 		return errors.New("the target has fewer brokers"), nil
 	}
 	key := [2]string{name, value}
@@ -123,9 +125,23 @@ func (p *Profile) refuses(ctx context.Context, name, value string) (why, err err
 	if cluster.IsFatal(ctx, err) {
 		return nil, err
 	}
-	if !errors.Is(why, kerr.InvalidConfig) && !errors.Is(why, kerr.PolicyViolation) || len(p.Defaults) == 0 && !errors.Is(why, kerr.InvalidConfig) {
-		why = nil // not about the config
+	if !p.isAboutConfig(why) {
+		why = nil
 	}
 	p.refusals[key] = why
 	return why, nil
+}
+
+// needsMoreBrokers reports whether a config demands more in-sync replicas than a Kafka target has brokers.
+func (p *Profile) needsMoreBrokers(name, value string) bool {
+	replicas, _ := strconv.Atoi(value)
+	return name == "min.insync.replicas" && !p.Gateway && replicas > p.Brokers
+}
+
+// isAboutConfig reports whether the target has refused the probe topic because of its one config. A policy may also
+// refuse the topic for something else, such as its name. So POLICY_VIOLATION counts only if the target is known to
+// accept the same topic without configs, which is how the Defaults were read.
+func (p *Profile) isAboutConfig(refusal error) bool {
+	acceptsPlainProbe := len(p.Defaults) > 0
+	return errors.Is(refusal, kerr.InvalidConfig) || (errors.Is(refusal, kerr.PolicyViolation) && acceptsPlainProbe)
 }
