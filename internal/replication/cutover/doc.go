@@ -1,4 +1,6 @@
-// Package cutover has the steps that open the target's topics to producers, which cannot be undone.
+// Package cutover has the steps that open the target's topics to producers, which cannot be undone. To finish a topic
+// is to open it and give it the source's configs. For a mirror, which keeps the source's offsets, that is called a
+// promotion. The package also has the commands with which an operator lets a replica lose something.
 //
 // These invariants hold:
 //
@@ -9,21 +11,22 @@
 //     change is refused.
 //  3. Neither lets the target's retention delete records that the source keeps. Finish refuses,
 //     and Promote raises the limit.
-//  4. Both begin with a claim that ends any run, and both can be repeated. A gateway's own run
-//     resumes for the mirrors that they leave. Otherwise they say that nothing is being copied.
+//  4. Both begin with a claim in the state topic, which ends any run, and both can be repeated. If mirrors are
+//     left, a gateway's own run resumes for them. After any other run, both warn that nothing is being copied.
 //
 // # Waiting for producers
 //
-// finish --wait promotes the busy topics once the whole source has been quiet for --observe. Each other topic
-// must be quiet for four times the longest recent gap between its records, but at most for --max-quiet. The
-// gaps come from the timestamps of the last minute with records, and from what it sees while it waits.
+// finish --wait promotes the busy topics once the whole source has been quiet for --observe. A topic that gets records
+// only now and then must be quiet for four times the longest recent gap between them, but at most for --max-quiet. The
+// gaps come from the timestamps of the last minute with records, and from what finish sees while it waits.
 //
-// promote leaves a topic a mirror while a running consumer's commit lies beyond its end. Where finish would
-// refuse because of retention, it raises the topic's limit and says so. save reads past an open transaction,
-// and decides from the later markers which records are committed.
+// promote leaves a topic a mirror while a running consumer's commit lies beyond its end. If the topic's retention would
+// make finish refuse, promote raises the limit and says so. save reads past an open transaction, and decides from the
+// later markers which records are committed.
 //
-// Producers that wait for a promotion were measured once with their defaults, sending 1 KiB records to one
-// mirror partition: one per second for the time, and unthrottled for the buffer.
+// A mirror makes producers retry until it is promoted. The list shows how long each client does so with its defaults,
+// and how many records it buffers meanwhile. Both were measured once, with records of 1 KiB for one partition: the time
+// at one record per second, and the buffer at full speed.
 //
 //   - franz-go 1.22 fails after over 340 s. Records buffered: 50,000, then blocks.
 //   - librdkafka 2.16 fails after 300 s. Records buffered: 100,000, then fails.

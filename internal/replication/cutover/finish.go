@@ -32,16 +32,17 @@ type Options struct {
 // DefaultMaxQuiet is below the two minutes for which most producers retry.
 const DefaultMaxQuiet = time.Minute
 
-// finisher is a run that finishes the topics that its verdict allows.
+// finisher is one call of Finish. It is a run that copies the last records, and then finishes each topic in which its
+// verdict finds no problem.
 type finisher struct {
 	*act.Run
 	pair     *pair.Pair
 	options  Options
-	previous state.Claim // the one before its own
+	previous state.Claim // the claim that its own has replaced
 	finished []string
 	// refusals say why topics are not finished, by name.
 	refusals map[string]error
-	// announced is what the finisher has last said that it waits for, by topic.
+	// announced has, by topic, the problem that the finisher has last told the operator that it waits for.
 	announced map[string]assess.Problem
 }
 
@@ -82,7 +83,7 @@ func Finish(ctx context.Context, p *pair.Pair, o Options) (*act.Summary, error) 
 	return f.result(source, err)
 }
 
-// warnOfDefaults repeats those of the plan's differences between the clusters that can delete records.
+// warnOfDefaults warns of the differences between the clusters' broker configs that can delete records, as plan does.
 func (f *finisher) warnOfDefaults(ctx context.Context, source, target cluster.Metadata) error {
 	brokers, err := f.Observer.ReadBrokers(ctx, source, target, assess.BrokerConfigNames())
 	if err != nil {
@@ -96,6 +97,7 @@ func (f *finisher) warnOfDefaults(ctx context.Context, source, target cluster.Me
 	return nil
 }
 
+// measureGaps sets the QuietRule, from the longest recent pause between the records of each topic.
 func (f *finisher) measureGaps(ctx context.Context, scope pair.Scope) error {
 	s, err := f.Observer.Snapshot(ctx, scope)
 	if err == nil {
@@ -105,6 +107,8 @@ func (f *finisher) measureGaps(ctx context.Context, scope pair.Scope) error {
 	return err
 }
 
+// finish repeats rounds until it has nothing left to wait for. A round catches up, watches the source for Observe to
+// see whether clients still use it, and then finishes the topics that are ready.
 func (f *finisher) finish(ctx context.Context) error {
 	if err := f.pair.StateLog.Append(ctx, f.pair.State().EntriesToSetNote(state.NoTopic, state.DrillNote, "")...); err != nil {
 		return err
@@ -147,8 +151,11 @@ func (f *finisher) finish(ctx context.Context) error {
 // minRound is the least time between two attempts to finish.
 const minRound = 500 * time.Millisecond
 
-// waitsFor reports whether all topics must wait, because one is busy or not yet known, and whether some
-// must only be quiet for longer. Nothing waits for clients if a topic cannot be finished anyway.
+// waitsFor decides whether another round is needed, and tells the operator what it waits for.
+//
+// busy means that no topic may be finished yet, because a fact is unknown or a client still uses the source. pausing
+// means that some topics only have to be quiet for longer, while the others may be finished. It waits for clients only
+// with the option Wait, and not if some topic cannot be finished anyway.
 func (f *finisher) waitsFor() (busy, pausing bool) {
 	waiting, unknown := map[string]assess.Problem{}, f.Verdict.AwaitsRetry()
 	hopeless := false
@@ -205,6 +212,7 @@ func (f *finisher) finishTopics(ctx context.Context) error {
 	return nil
 }
 
+// refusalOf returns why a topic must not be finished, or nil.
 func refusalOf(v assess.Topic) error {
 	switch p, refused := v.WhyNotFinish(); {
 	case !refused:
@@ -224,7 +232,8 @@ func (f *finisher) applyConfigs(ctx context.Context, t *observe.Topic) error {
 	if err = cmp.Or(t.SourceConfigs.Err, err); err != nil {
 		return err
 	}
-	// The entry comes first, so that no run copies to a topic with the source's configs.
+	// The entry is stored first. Otherwise, if finish were killed, a later run could copy into a topic whose retention
+	// or compaction is already on.
 	if err := f.pair.StateLog.Append(ctx, &state.Finish{Topic: t.Name, Finished: true}); err != nil {
 		return err
 	}
@@ -234,8 +243,8 @@ func (f *finisher) applyConfigs(ctx context.Context, t *observe.Topic) error {
 	return f.pair.StateLog.Append(ctx, &state.Finish{Topic: t.Name, Finished: true, FullyFinished: true})
 }
 
-// promoteMirror promotes a mirror, to which the last review has given the source's configs. It first
-// stores the source's commits that were not copied, to tell them from later ones.
+// promoteMirror promotes a mirror, to which the last review has given the source's configs. It first stores those of
+// the source's commits that were not copied, so that a later command can tell them from commits after the promotion.
 func (f *finisher) promoteMirror(ctx context.Context, t *observe.Topic) error {
 	var seen []state.Entry
 	for _, g := range f.Snapshot.Groups {
@@ -264,11 +273,11 @@ func (f *finisher) advise() {
 	}
 }
 
-// result returns the summary. If a topic is left unfinished, selected or not, it says that nothing copies that,
-// unless the gateway resumes.
+// result returns the summary. Finish has ended any other run, so if a topic is left unfinished, selected or not, it
+// warns that nothing copies that topic any more. It does not if the gateway's replica is going to resume.
 func (f *finisher) result(source cluster.Metadata, err error) (*act.Summary, error) {
 	for _, name := range slices.Sorted(maps.Keys(f.refusals)) {
-		if err == nil { // or else it has not come to an end
+		if err == nil { // after an error, the refusals are not final
 			f.Findings.Add(assess.Error, name, "%v", f.refusals[name])
 		}
 	}

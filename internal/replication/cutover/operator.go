@@ -17,8 +17,10 @@ import (
 	"github.com/iggykafka/gateway/internal/replication/mirror"
 )
 
-// This file has the steps by which an operator lets a replica lose something. Each needs only the target, and ends no run.
+// This file has the commands with which an operator lets a replica overwrite or delete something on the target. Each
+// needs only the target, and lets the current run go on.
 
+// openReplica reads the target and the state, and fails unless the migration keeps the same offsets.
 func openReplica(ctx context.Context, p *pair.Pair) (cluster.Metadata, error) {
 	target, err := p.OpenTarget(ctx)
 	if err == nil && !p.SameOffsets() {
@@ -41,7 +43,7 @@ func Adopt(ctx context.Context, p *pair.Pair, patterns []string) (users []string
 		return nil, fmt.Errorf("%q matches no user of the target; a replica copies those that it lacks by itself", unmatched[0])
 	}
 	var entries []state.Entry
-	for _, name := range users { // whatever credentials it has now count as copies
+	for _, name := range users { // drop any stored hash, so that the user's present credentials count as copied
 		key := observe.User{Name: name}.Key()
 		entries = slices.Concat(entries, state.OwnershipEntries([]string{key}, true), p.State().EntriesToSetNote(state.NoTopic, state.CopiedValuesNote(key), ""))
 	}
@@ -51,8 +53,9 @@ func Adopt(ctx context.Context, p *pair.Pair, patterns []string) (users []string
 	return users, nil
 }
 
-// Accept lets a replica follow its source's access and commits again after a lost tail. It returns the
-// partition in which that was last found, or "" if nothing waits.
+// Accept confirms that the operator knows that the source has lost copied records. Such a source may be a restored
+// backup, so until then a replica neither changes ACLs, quotas and users nor moves commits back. Accept returns the
+// partition in which a loss was last found, or "" if there is none to accept.
 func Accept(ctx context.Context, p *pair.Pair) (partition string, _ error) {
 	if _, err := openReplica(ctx, p); err != nil {
 		return "", err
@@ -61,8 +64,8 @@ func Accept(ctx context.Context, p *pair.Pair) (partition string, _ error) {
 	return partition, p.StateLog.Interject(ctx, p.State().EntriesToSetNote(state.NoTopic, state.LostTailNote, "")...)
 }
 
-// Discard deletes mirrors whose topics a run has seen deleted on the source, and returns their names.
-// It deletes none unless all are such mirrors.
+// Discard deletes mirrors whose topics a run has seen deleted on the source, and returns their names. If any of the
+// topics is not such a mirror, it deletes none.
 func Discard(ctx context.Context, p *pair.Pair, topics []string) (discarded []string, _ error) {
 	target, err := openReplica(ctx, p)
 	if err != nil {

@@ -40,7 +40,8 @@ type PromotedTopic struct {
 	Complete time.Time `json:"complete_until,omitzero"`
 	// Commits is when the source had the commits that the last run copied. It is zero if that is unknown.
 	Commits time.Time `json:"commits_as_of,omitzero"`
-	// CompleteInDoubt and CommitsInDoubt say that a run has stored that time, but that it cannot be trusted, and so is zero.
+	// CompleteInDoubt and CommitsInDoubt say that a run has stored Complete or Commits, but that the stored time cannot
+	// be trusted. That field is then zero.
 	CompleteInDoubt bool `json:"-"`
 	CommitsInDoubt  bool `json:"-"`
 	// LeftAlone are the groups whose commits were not copied, because they were active on the target.
@@ -65,13 +66,14 @@ type promoter struct {
 	result   Promotion
 }
 
-// Promote makes the selected mirrors ordinary topics, whatever they lack. It needs only the target,
-// and ends any run. Without a selection, it ends a gateway's replica for good, as does the promotion
-// of the last live mirror, unless it is a drill. The promotion is nil if nothing was changed.
+// Promote makes the selected mirrors ordinary topics, whatever they lack. It needs only the target, and ends any run.
+//
+// A gateway's replica ends for good if no topics are selected, which means all. It also ends once its last mirror of an
+// existing source topic is promoted, unless that is a drill. The Promotion is nil if nothing was changed.
 func Promote(ctx context.Context, p *pair.Pair, drill bool) (*Promotion, error) {
 	all := len(p.Options.Selection.TopicPatterns)+len(p.Options.Selection.ExcludeTopics) == 0
 	target, err := p.OpenTarget(ctx)
-	if all && errors.Is(err, pair.ErrNotStarted) && isReplica(ctx, p) { // its source may yet appear
+	if all && errors.Is(err, pair.ErrNotStarted) && isReplica(ctx, p) { // a replica that has never reached its source must be ended too
 		p.Options.Offsets = pair.Same
 		err = provision.Target{Pair: p}.CreateState(ctx)
 	}
@@ -134,6 +136,7 @@ func Promote(ctx context.Context, p *pair.Pair, drill bool) (*Promotion, error) 
 	return &r.result, err
 }
 
+// promoteAll promotes the snapshot's topics. It returns only an error that ends the command.
 func (r *promoter) promoteAll(ctx context.Context, verdict *assess.Verdict) error {
 	r.findings.Put(verdict.Findings...)
 	r.result.LeftOut = verdict.Exclusions
@@ -141,7 +144,7 @@ func (r *promoter) promoteAll(ctx context.Context, verdict *assess.Verdict) erro
 	if err != nil {
 		return err
 	}
-	// The promotion of a topic can wait for its partitions, so those with an unknown one come last.
+	// The promotion of a topic can wait for an unavailable partition, so the topics with such a partition come last.
 	for _, last := range []bool{false, true} {
 		for i, t := range r.snapshot.Topics {
 			if last == slices.ContainsFunc(t.Partitions, func(p *observe.Partition) bool { return !p.TargetBounds.Known() }) {
@@ -154,6 +157,8 @@ func (r *promoter) promoteAll(ctx context.Context, verdict *assess.Verdict) erro
 	return r.setLastQuotas(ctx)
 }
 
+// promoteTopic promotes one topic, and adds the outcome to the result. overrun says that a group's commit is still
+// beyond the end of the mirror.
 func (r *promoter) promoteTopic(ctx context.Context, t *observe.Topic, v assess.Topic, overrun bool) (err error) {
 	out := PromotedTopic{
 		Name: t.Name, Action: "promoted", Complete: v.RecordsAsOf, Commits: v.CommitsAsOf, Stale: v.Has(assess.Stale),
@@ -170,7 +175,7 @@ func (r *promoter) promoteTopic(ctx context.Context, t *observe.Topic, v assess.
 	switch {
 	case !t.Target.Known():
 		err = t.Target.Err
-	case overrun: // new records would hide that from the next attempt
+	case overrun: // after a promotion, new records would hide that from the next attempt
 		err = errors.New("a group's offset is beyond its end")
 	default:
 		if err = r.prepare(ctx, t, v); err == nil {
@@ -178,7 +183,7 @@ func (r *promoter) promoteTopic(ctx context.Context, t *observe.Topic, v assess.
 		}
 	}
 	if err == nil {
-		// Any later command can find the ends too.
+		// A temporary failure is only a warning here, because any later command can find the ends too.
 		if err = noteEnds(ctx, r.pair, r.pair.Target.WithRetryLimit(disasterRetries), t); cluster.IsTemporary(err) {
 			r.findings.Add(assess.Warning, t.Name, "it is promoted, but it is unknown where its copied records end; repeat promote later: %v", err)
 			err = nil
@@ -194,7 +199,8 @@ func (r *promoter) promoteTopic(ctx context.Context, t *observe.Topic, v assess.
 	return nil
 }
 
-// prepare raises the limits of a mirror's retention, and stores that it is older than the state says.
+// prepare raises a mirror's retention limits if they would delete records. If the target has lost copied records or
+// commits, it also erases the stored times, which would claim that the copy is more recent than it is.
 func (r *promoter) prepare(ctx context.Context, t *observe.Topic, v assess.Topic) error {
 	if len(v.SafeRetention) > 0 {
 		if err := (provision.Target{Pair: r.pair}).AlterTopic(ctx, t.Name, provision.Setting(v.SafeRetention)); err != nil {
@@ -232,10 +238,9 @@ func noteEnds(ctx context.Context, p *pair.Pair, target *cluster.Cluster, t *obs
 	return p.RecordPromotion(ctx, t.Name, ends)
 }
 
-// rewindToEnds moves the commits that lie beyond the end of a mirror to that end, or their groups
-// would skip the first new records. No run copies such a commit, but the target can lose records in
-// a power failure, and a consumer can bring its position from the source. It returns the topics in
-// which such a commit remains.
+// rewindToEnds moves each commit that lies beyond the end of a mirror back to that end. Otherwise its group would skip
+// the first new records. No run copies such a commit, but the target can lose records in a power failure, and a
+// consumer can bring its position from the source. It returns the topics in which such a commit remains.
 func (r *promoter) rewindToEnds(ctx context.Context) (overrun map[string]bool, _ error) {
 	overrun = map[string]bool{}
 	for _, g := range r.snapshot.Groups {
@@ -262,7 +267,8 @@ func (r *promoter) rewindToEnds(ctx context.Context) (overrun map[string]bool, _
 	return overrun, nil
 }
 
-// setLastQuotas sets the quotas that the runs have left out, once they can throttle no run. It sets them only once.
+// setLastQuotas sets the quotas that the runs have left out because they could throttle the copy. It waits until every
+// topic is promoted, and then clears the stored list, so that a repeated promote does not set them again.
 func (r *promoter) setLastQuotas(ctx context.Context) (err error) {
 	source := r.pair.State().SourceSummary
 	if len(source.MissingQuotas) == 0 || r.pair.Options.SkipQuotas {

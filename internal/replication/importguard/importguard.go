@@ -1,5 +1,5 @@
-// Package importguard finds the code around or in place of the Produce handler. An import into a
-// mirror would bypass that code, and is refused unless the operator has exempted it.
+// Package importguard finds the guards: plugins and other code that wrap or replace the Produce handler. An import into
+// a mirror would bypass a guard, and so is refused unless the operator has exempted that guard.
 package importguard
 
 import (

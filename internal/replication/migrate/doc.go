@@ -9,12 +9,13 @@
 //
 // # Selection
 //
-// plan estimates sizes from 16 samples of each topic. It looks for oversized records only in topics whose limit
-// exceeds the target's, unless it has --scan. A topic gets the source's overrides, and its defaults where the
-// target's differ. engine/assess/brokerconfigs.go lists the defaults and limits that plan, finish and a replica compare.
+// plan estimates sizes from 16 samples of each topic. Unless it has --scan, it looks for oversized records only in the
+// topics whose size limit exceeds the target's. A target topic gets the source's overrides, and the source's defaults
+// where the target's differ. engine/assess/brokerconfigs.go lists the defaults and limits that plan, finish and a
+// replica compare.
 //
-// An ACL that names exactly an unselected topic or group is left out. Denials go first, and if one is refused,
-// no ALLOW is added. To copy a group's offsets again, delete it on the target.
+// An ACL is left out if its literal name is that of an unselected topic or group. DENY ACLs are copied first, and if
+// one is refused, no ALLOW is added. To copy a group's offsets again, delete the group on the target.
 //
 // Later commands default to the selection of the runs. Quotas that may throttle the migration, such as
 // defaults, are set once every topic is promoted.

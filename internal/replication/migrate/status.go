@@ -13,7 +13,7 @@ import (
 
 // Status says whether clients can switch to the target.
 type Status struct {
-	// Safe says that every topic and group is.
+	// Safe says that every topic and group is safe, and that there is no error.
 	Safe     bool           `json:"safe"`
 	Topics   []assess.Topic `json:"topics"`
 	Groups   []assess.Group `json:"groups"`
@@ -35,7 +35,8 @@ type Status struct {
 // Ready returns nil if it is safe to switch the consumers, to finish, or to start the producers on the target.
 func (s *Status) Ready(step string) error { return s.verdict.ReadyFor(step) }
 
-// Status changes nothing. It watches the source for a while, to find clients that still write or commit.
+// Status returns whether clients can switch, and changes nothing. It takes two snapshots, the time watch apart, to find
+// the clients that still write or commit on the source.
 func (m *Migration) Status(ctx context.Context, watch time.Duration) (*Status, error) {
 	p := m.pair
 	source, _, err := p.Open(ctx)
@@ -84,7 +85,8 @@ func (m *Migration) Status(ctx context.Context, watch time.Duration) (*Status, e
 	return status, nil
 }
 
-// differences returns how topics, configs, quotas and users differ. Only a replica inside the target can compare all of those.
+// differences returns how topics, configs, quotas and users differ. Only a replica inside the target can compare all of
+// those, so it asks the replica if there is one. Otherwise it compares only topics and their configs.
 func (m *Migration) differences(ctx context.Context, observer *observe.Observer, s *observe.Snapshot) ([]assess.Problem, error) {
 	if s.State.Claim.ByGateway() {
 		replica, err := replicastatus.Ask(ctx, m.pair.Target.Client)

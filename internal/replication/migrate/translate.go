@@ -15,7 +15,7 @@ type Translation struct {
 	Target    int64  `json:"target"`
 }
 
-// Translate sets the target offsets. It needs only the target, and fails unless all can be translated.
+// Translate sets Target in each of the offsets. It needs only the target, and fails unless all can be translated.
 func (m *Migration) Translate(ctx context.Context, offsets []Translation) error {
 	target, err := m.pair.OpenTarget(ctx)
 	if err != nil {
@@ -34,7 +34,7 @@ func (m *Migration) Translate(ctx context.Context, offsets []Translation) error 
 			return fmt.Errorf("the offsets of %s cannot be trusted: %s", name, p.StopReason)
 		}
 		offsets[i].Target = o.Source
-		if m.pair.SameOffsets() || o.Source < 0 { // a negative one is the latest or the earliest
+		if m.pair.SameOffsets() || o.Source < 0 { // a negative offset stands for the latest or the earliest
 			continue
 		}
 		var reached bool

@@ -13,10 +13,11 @@ import (
 	"github.com/iggykafka/gateway/internal/protocol"
 )
 
-// CredentialPolicy says whom a gateway gives its users' credentials, and what it tells them beside those.
+// CredentialPolicy says who may export a gateway's SCRAM credentials (Readers). An export also names its SuperUsers.
 type CredentialPolicy struct{ Readers, SuperUsers []string }
 
-// Visits holds when a client last asked for the credentials, and got them. A replica does that every ten seconds.
+// Visits holds when a client last exported the credentials. A replica does that every ten seconds, so the time shows
+// whether one is following.
 type Visits struct{ Last atomic.Pointer[time.Time] }
 
 // Users are SCRAM credentials by user name and mechanism.

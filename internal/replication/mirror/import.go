@@ -30,12 +30,11 @@ type Import struct {
 	Source string
 	// ExpectedEnd must equal the log end offset.
 	ExpectedEnd int64
-	// LogStart is the source's log start offset. The mirror's advances to it, but not beyond its
-	// new log end offset or the commit of a group with members. It never moves back, so 0 leaves
-	// it alone.
+	// LogStart is the source's log start offset. The mirror's log start offset advances to it, but not beyond the
+	// mirror's new log end offset or the commit of a group with members. It never moves back, so 0 leaves it alone.
 	LogStart int64
-	// SourceEpoch is the source's leader epoch, or 0. The partition's rises above it, even if
-	// ExpectedEnd does not match.
+	// SourceEpoch is the source's leader epoch, or 0. The partition's leader epoch rises above it, even if ExpectedEnd
+	// does not match.
 	SourceEpoch int32
 	// Batches begin at ExpectedEnd and are contiguous. They may be empty.
 	Batches []byte

@@ -15,12 +15,13 @@ type Store interface {
 	// WhileMirror calls change, and holds back the topic's promotion until that has returned.
 	// change must not call AlterTopic.
 	WhileMirror(ctx context.Context, topic uuid.UUID, source string, change func() error) error
-	// RaiseEpoch durably raises a partition's leader epoch above that of its source, unless it is
-	// above. It may raise those of the topic's other partitions too.
+	// RaiseEpoch durably raises a partition's leader epoch above sourceEpoch, unless it is higher already. It may raise
+	// the epochs of the topic's other partitions too.
 	RaiseEpoch(ctx context.Context, p backend.Partition, source string, sourceEpoch int32) error
 }
 
-// Fenced calls change, unless tags have a [Mark] whose condition fails.
+// Fenced calls change to change a topic. If the request's tags have a [Mark], it does so only while the topic is a
+// mirror of the marked source, and otherwise returns [backend.ErrNotMirror].
 func Fenced(ctx context.Context, topics backend.Topics, topic backend.Topic, tags *kmsg.Tags, change func() error) error {
 	source := Marked(tags)
 	if store, ok := backend.As[Store](topics); ok && source != "" {

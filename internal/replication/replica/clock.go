@@ -15,14 +15,16 @@ import (
 
 // isDueForErasure reports whether a time is between five minutes and a day ahead of the wall clock.
 //
-// Without the source, an erased time cannot be replaced, and promote is about to need it. The clock may also be the one
-// that is wrong. So a time stays if commands would tolerate it, or if it is far from looking true, as after a boot in 1970.
+// Erasing has a cost: without the source the time cannot be replaced, and promote is about to need it. The present
+// clock may also be the one that is wrong. So a time stays if it is less than five minutes ahead, which commands
+// tolerate. It also stays if the clock is far from reaching it, as after a boot with the date 1970.
 func isDueForErasure(unixMs int64) bool {
 	ahead := time.Until(time.UnixMilli(unixMs))
 	return 5*time.Minute < ahead && ahead < 24*time.Hour
 }
 
-// eraseFutureTimes needs only the target. It does nothing unless the last claim is a gateway's.
+// eraseFutureTimes erases the times that are due for it. It needs only the target, and does nothing unless the last
+// claim is a gateway's.
 func eraseFutureTimes(ctx context.Context, p *pair.Pair) error {
 	s := p.State()
 	var entries []state.Entry
@@ -44,7 +46,8 @@ func eraseFutureTimes(ctx context.Context, p *pair.Pair) error {
 	return p.StateLog.Append(ctx, entries...)
 }
 
-// hasStoredFutureTimes reports whether the clock has been set back since the last review of the present attempt.
+// hasStoredFutureTimes reports whether the present attempt has made a review whose time now lies in the future, because
+// the clock has been set back since.
 func (f *follower) hasStoredFutureTimes(attemptBeganAt time.Time) bool {
 	last := f.progress.Verdict.Load()
 	return last != nil && last.ObservedAt.After(attemptBeganAt) && isDueForErasure(last.ObservedAt.UnixMilli())

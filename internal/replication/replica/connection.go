@@ -18,14 +18,15 @@ import (
 	"github.com/iggykafka/gateway/internal/scaleout/peer"
 )
 
-// principal is the replica's name in the audit log. It grants nothing: the internal listener does.
+// principal is the replica's name in the audit log. It grants nothing: the replica's requests are allowed because they
+// come from an internal listener.
 var principal = security.Principal{Type: "Gateway", Name: "replica"}
 
 const (
 	// selfHost and selfPort are the address at which the replica's clients find their own gateway.
 	selfHost, selfPort = "gateway.invalid", 9092
 	localhost          = "127.0.0.1"
-	// idleCallers is above the number of requests that a run has in flight.
+	// idleCallers is the capacity of connector.callers. It is above the number of requests that a run has in flight.
 	idleCallers = 32
 )
 
@@ -37,7 +38,8 @@ type connector struct {
 	local    *inprocess.Client
 	listener handler.Listener
 	router   scaleout.Router // without Roles if this is the only active gateway
-	// callers are reused, so that each is a connection to the audit log, which has a line for the first import into a topic.
+	// callers are the idle callers. The audit log takes each for a connection, and has a line for a connection's first
+	// import into a topic. So they are reused, or every import would be logged.
 	callers chan *dispatch.Caller
 }
 

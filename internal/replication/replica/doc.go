@@ -1,5 +1,9 @@
-// Package replica makes a gateway follow the cluster that replica.source names. It runs the engine
-// of `migrate run --offsets same --follow`, on the same state.
+// Package replica makes a gateway follow the cluster that replica.source names. It runs the engine of `migrate run
+// --offsets same --follow`, on the same state.
+//
+// A run copies until it fails or is superseded, and publishes a verdict, which lists the problems and says how recent
+// the copy is. Only the process with the latest claim in the state topic may copy. That can also be a command, such as
+// migrate finish. To promote the replica is to open its topics to producers.
 //
 // These invariants hold:
 //

@@ -35,13 +35,15 @@ const (
 	subject = "replica"
 )
 
-// follower starts one run after another, until the replica is promoted.
+// follower makes the gateway copy its source. It starts one run after another, steps back while a migrate command works
+// on the mirrors, and only watches the former source once the replica is promoted. Between runs it keeps the verdict up
+// to date, from which the status and the metrics come.
 type follower struct {
 	Settings
 	target *connector
 	log    *zap.Logger
 
-	// progress has no verdict before the start and after a complete promotion.
+	// progress has the verdict. That is nil before follow begins, and after a complete promotion.
 	progress monitor.Progress
 	phase    atomic.Pointer[phase]
 	// outage is the last temporary error that has lasted. A run publishes no verdict while it waits for a side.
@@ -49,17 +51,18 @@ type follower struct {
 	logOutage rate.Sometimes
 
 	// Only the goroutine of follow uses the fields below.
-	mirrors   []string
-	published []assess.Finding // by the last call of publish
+	mirrors   []string         // the unpromoted topics that the source still has, as of the last read of the state
+	published []assess.Finding // the follower's own findings, from the last call of publish
 	stateEnd  int64            // the log end offset of the state topic
-	grown     time.Time        // when that last changed
+	grown     time.Time        // when stateEnd last changed
 }
 
 // phase is what the follower does, and the ID of the cluster that it has copied from.
 type phase struct {
 	state    replicastatus.State
 	sourceID string
-	// findings are those of a promoted gateway, and diverged counts the topics among them that its former source has written to.
+	// findings are the problems of a promoted gateway. diverged counts the topics in which its former source has
+	// records that it lacks.
 	findings []assess.Finding
 	diverged int
 }
@@ -71,7 +74,7 @@ type outage struct {
 
 var errPromoted = errors.New("the replica was promoted")
 
-// follow returns when ctx ends.
+// follow makes attempts until ctx ends. An attempt's error becomes a finding.
 func (f *follower) follow(ctx context.Context) {
 	f.publish()
 	for {
@@ -88,7 +91,8 @@ func (f *follower) follow(ctx context.Context) {
 	}
 }
 
-// attempt makes one run with new clients, which read the credentials again.
+// attempt waits until no command is at work, checks the source, and makes one run. Each attempt has new clients, so
+// that it reads the credentials again.
 func (f *follower) attempt(ctx context.Context) error {
 	source, err := f.Connect(ctx)
 	if err != nil {
@@ -101,7 +105,7 @@ func (f *follower) attempt(ctx context.Context) error {
 	p, err := f.pair(source, func(err error) {
 		f.noteOutage(err)
 		if f.hasStoredFutureTimes(beganAt) {
-			endAttempt() // the next one erases them
+			endAttempt() // the next attempt erases those times
 		}
 	})
 	if err != nil {
@@ -127,6 +131,7 @@ func (f *follower) attempt(ctx context.Context) error {
 	return err
 }
 
+// pair connects to the source, which may be nil, and to this gateway. waiting gets the temporary errors that last.
 func (f *follower) pair(source *kgo.Client, waiting func(error)) (*pair.Pair, error) {
 	target, err := f.target.client()
 	if err != nil {
@@ -138,7 +143,8 @@ func (f *follower) pair(source *kgo.Client, waiting func(error)) (*pair.Pair, er
 	return pair.New(source, target, o)
 }
 
-// awaitTurn returns the gateway's own metadata once no command works on the mirrors, or errPromoted.
+// awaitTurn polls the state until the gateway may copy, and returns the gateway's own metadata. It waits while a
+// command is active, or a promotion is incomplete. It returns errPromoted if the replica has ended.
 func (f *follower) awaitTurn(ctx context.Context, p *pair.Pair) (own cluster.Metadata, err error) {
 	for ; err == nil; err = backoff.Sleep(ctx, pollInterval) {
 		if own, err = p.ReadTarget(ctx); err != nil {
@@ -171,7 +177,8 @@ func (f *follower) awaitTurn(ctx context.Context, p *pair.Pair) (own cluster.Met
 	return own, err
 }
 
-// commandActive reports whether the last claim is that of a command, which may still be running.
+// commandActive reports whether the last claim is that of a command which may still be running. A running command
+// appends to the state topic regularly, so it counts as stopped once the topic has not grown for abandonedAfter.
 func (f *follower) commandActive(p *pair.Pair) bool {
 	if s := p.State(); !s.Started() || s.Claim.ByGateway() {
 		return false
@@ -182,11 +189,13 @@ func (f *follower) commandActive(p *pair.Pair) bool {
 	return time.Since(f.grown) < abandonedAfter
 }
 
-// publish replaces the follower's own findings in the verdict, while no run makes one.
+// publish puts the follower's own findings into the verdict, in place of its earlier ones. It is for the time between
+// runs.
 //
-// The rest of the last verdict stays, because the end of a run repairs nothing. Its lag grows, and its
-// problems count until the next run has looked again. Say that the source has recreated a topic, and that
-// finish then takes over. The lag is still low, so only the error shows that the copy is wrong.
+// The rest of the last run's verdict stays, because the end of a run repairs nothing. Its lag grows, and its problems
+// count until the next run has made a verdict. For example, a run reports that the source has recreated a topic, and
+// the command migrate finish then takes over from it. The lag is still low, so without that error the replica would
+// look healthy although its copy is wrong.
 func (f *follower) publish(findings ...assess.Finding) {
 	last := cmp.Or(f.progress.Verdict.Load(), &assess.Verdict{})
 	v := &assess.Verdict{
@@ -198,6 +207,7 @@ func (f *follower) publish(findings ...assess.Finding) {
 	for _, t := range last.Topics {
 		known[t.Name] = true
 	}
+	// A mirror that the verdict lacks is added without a time, so that its lag shows as unknown.
 	for _, name := range f.mirrors {
 		if !known[name] {
 			v.Topics = append(v.Topics, assess.Topic{Name: name})
@@ -212,8 +222,8 @@ func (f *follower) publish(findings ...assess.Finding) {
 	}
 }
 
-// forgetPromoted drops the topics from the verdict that a command has promoted since. The remedy for
-// a broken mirror is to delete it, which would now lose records.
+// forgetPromoted drops from the verdict the topics that a command has promoted since, with their findings. Those may
+// advise deleting a broken mirror, which would now lose the records that producers have written.
 func (f *follower) forgetPromoted(s *state.State) {
 	last := f.progress.Verdict.Load()
 	if last == nil {
@@ -243,6 +253,7 @@ func (f *follower) logFinding(found assess.Finding) {
 	f.log.Warn(found.Subject+": "+flagsAsKeys.Replace(found.Message), zap.String("severity", string(found.Severity)))
 }
 
+// noteOutage stores a temporary error that has lasted, for the status, and logs it now and then.
 func (f *follower) noteOutage(err error) {
 	if f.phase.Load().state == replicastatus.Promoted {
 		return

@@ -10,7 +10,8 @@ import (
 	"github.com/iggykafka/gateway/internal/replication/replicastatus"
 )
 
-// collector has metrics that come and go. Without descriptions, the registry does not check them.
+// collector is a prometheus.Collector for metrics that exist only at times. If it has no descriptions, the registry
+// does not check its metrics.
 type collector struct {
 	descriptions []*prometheus.Desc
 	collect      func(chan<- prometheus.Metric)
@@ -24,6 +25,7 @@ func (c collector) Describe(out chan<- *prometheus.Desc) {
 	}
 }
 
+// stateMetrics show what the follower does.
 func (f *follower) stateMetrics() collector {
 	state := prometheus.NewDesc("kafka_gateway_replica_state",
 		"1 for the current state of a gateway with replica.source: following (it copies the source), waiting (a migrate command is copying instead), promoted, or standby (another gateway of the deployment does the copying).", []string{"state"}, nil)
@@ -37,7 +39,8 @@ func (f *follower) stateMetrics() collector {
 	}}
 }
 
-// runMetrics are those of migrate. Only the gateway that follows has them, and only until its promotion.
+// runMetrics are the same as those of migrate run. Only the gateway that follows has them, and only until its
+// promotion.
 func (f *follower) runMetrics() collector {
 	return collector{collect: func(out chan<- prometheus.Metric) {
 		if f.progress.Verdict.Load() != nil {
@@ -46,7 +49,8 @@ func (f *follower) runMetrics() collector {
 	}}
 }
 
-// absenceMetric tells whether a replica follows a gateway that is meant to have one, unless that is a replica itself.
+// absenceMetric is for the source's side: it shows for how long no replica has contacted this gateway. It exists only
+// if the gateway is meant to have a replica, and is not itself following a source.
 func (f *follower) absenceMetric(meant bool, visits *mirror.Visits) collector {
 	absent := prometheus.NewDesc("kafka_gateway_replica_absent_seconds", "Time since a replica last read this gateway's users, or since the gateway started if none has. Present on a primary with authorization.credential_readers.", nil, nil)
 	started := time.Now()

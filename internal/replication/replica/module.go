@@ -28,11 +28,12 @@ import (
 	"github.com/iggykafka/gateway/security/authorizer"
 )
 
-// Options provides *Service and replicastatus.Reporter. One of several active gateways serves the
-// controller's imports even without a source of its own.
+// Options provides *Service and replicastatus.Reporter. several says that the deployment has several active gateways.
+// Each of them then serves the imports of the controller, which does the copying, even if it has no replica.source
+// itself.
 //
-// It belongs at the top level, whose functions fx invokes after those of all modules. So the replica
-// starts after everything that it uses, and stops before.
+// The result belongs at the top level of the application, whose functions fx invokes after those of all modules. So the
+// replica starts after everything that it uses, and stops before.
 func Options(settings Settings, several bool) fx.Option {
 	provide := fx.Provide(func(log *zap.Logger) (*Service, replicastatus.Reporter) {
 		s := &Service{follower{Settings: settings, log: log.Named("replica")}}
@@ -65,7 +66,8 @@ type params struct {
 	Audit         security.Audit            `optional:"true"`
 }
 
-// attach completes the Service. Its constructor cannot, because the dispatcher's handlers need it.
+// attach connects the Service to the dispatcher, and arranges for it to follow the source. The Service's constructor
+// cannot do that, because the dispatcher's handlers depend on the Service.
 func attach(s *Service, p params) error {
 	f := &s.follower
 	f.target = &connector{
@@ -98,7 +100,7 @@ func attach(s *Service, p params) error {
 		following.Stop()
 		return nil
 	}
-	if p.Promotion != nil {
+	if p.Promotion != nil { // it calls start once this gateway is the one that must follow
 		p.Promotion.Run(start, stop)
 	} else {
 		p.Lifecycle.Append(fx.Hook{OnStart: start, OnStop: stop})
@@ -106,7 +108,8 @@ func attach(s *Service, p params) error {
 	return errors.Join(p.Metrics.Register(f.stateMetrics()), p.Metrics.Register(f.runMetrics()))
 }
 
-// expectReplica takes credential readers for the sign that the gateway is meant to have a replica. They serve nothing else.
+// expectReplica registers the metric that shows a missing replica. A gateway with authorization.credential_readers
+// counts as meant to have one, because that setting serves nothing else.
 func expectReplica(s *Service, visits *mirror.Visits, c authorizer.Config, metrics prometheus.Registerer) error {
 	return metrics.Register(s.follower.absenceMetric(len(c.CredentialReaders) > 0, visits))
 }

@@ -22,18 +22,18 @@ type Settings struct {
 	Connect func(context.Context) (*kgo.Client, error)
 	// Rate limits the bytes per second. Zero is no limit.
 	Rate int64
-	// CompareRate is that of act.Options.
+	// CompareRate limits the bytes per second of the background comparison; see act.Options.
 	CompareRate int64
 	Options     pair.Options
 }
 
-// Service is a gateway's part in a replica.
+// Service reports whether this gateway is a replica, and how recent its copy is.
 type Service struct{ follower follower }
 
 // askTimeout bounds a call for the controller's status.
 const askTimeout = 2 * time.Second
 
-// askStatus returns the zero status from a gateway that does not follow.
+// askStatus asks another gateway for its ownStatus, which has no State if that gateway does not follow.
 const askStatus peer.Method[peer.Empty, replicastatus.Status] = "replica.Status"
 
 // Following reports whether the gateway has a source, and has not been promoted. It reads the state,
@@ -72,7 +72,8 @@ func (s *Service) Status(ctx context.Context) *replicastatus.Status {
 	return &status
 }
 
-// ownStatus presents the verdict. It is zero unless this gateway is the one that follows.
+// ownStatus converts this gateway's verdict to a Status. Its State is empty unless this gateway is the one that
+// follows.
 func (s *Service) ownStatus() (status replicastatus.Status) {
 	f := &s.follower
 	phase, v := f.phase.Load(), f.progress.Verdict.Load()
@@ -113,6 +114,7 @@ func (s *Service) ownStatus() (status replicastatus.Status) {
 	return status
 }
 
+// sensitive reports whether the messages about a subject may name ACLs, quotas, users or configs.
 func sensitive(subject string) bool {
 	return slices.Contains([]string{assess.ACLSubject, assess.QuotaSubject, assess.UserSubject, assess.ConfigSubject, assess.BrokerSubject}, subject)
 }

@@ -25,7 +25,7 @@ func checkSource(ctx context.Context, p *pair.Pair, own cluster.Metadata) (id st
 	if err := p.Source.Client.Ping(ctx); err != nil {
 		return "", fmt.Errorf("replica.source cannot be used: %w; start it, or correct the replica section; if it is lost, run migrate promote", err)
 	}
-	ctx, cancel := context.WithTimeout(ctx, assess.MaxLag) // the caller looks for a promotion between attempts
+	ctx, cancel := context.WithTimeout(ctx, assess.MaxLag) // so that the caller can look for a promotion between attempts
 	defer cancel()
 	source, err := p.Source.Metadata(ctx)
 	switch s := p.State(); {
@@ -37,14 +37,16 @@ func checkSource(ctx context.Context, p *pair.Pair, own cluster.Metadata) (id st
 		return "", fmt.Errorf("this gateway is a replica of cluster %s, but replica.source is cluster %s; "+
 			"if the source has lost its data, run migrate promote, and otherwise correct replica.source", s.Claim.SourceClusterID, source.ID)
 	}
-	// Only a gateway responds with a status. It tells of a replica that has no mirrors yet.
+	// The source must not be a replica of this gateway. Its status shows that even if it has no mirrors yet. Only a
+	// gateway responds with a status.
 	if status, _ := replicastatus.Ask(ctx, p.Source.Client); status != nil && status.SourceID == own.ID {
 		return "", errOwnReplica
 	}
 	return source.ID, checkSharedTopics(ctx, p, source, own)
 }
 
-// checkSharedTopics refuses a source because of the topics that both have, and that are no copies here.
+// checkSharedTopics looks at the selected topics that both sides have, and that are not copies here. It refuses the
+// source if one of them is a mirror of this gateway there. It also refuses to start a new replica while there is any.
 func checkSharedTopics(ctx context.Context, p *pair.Pair, source, own cluster.Metadata) error {
 	shared := slices.DeleteFunc(slices.Sorted(maps.Keys(own.Topics)), func(name string) bool {
 		return !source.MayHave(name) || !p.ScopeOfOptions().CoversTopic(own.Topics[name]) || p.StoredTopic(own.Topics[name]) != nil

@@ -19,8 +19,8 @@ const watchInterval = 5 * time.Second
 const divergedMessage = "the former source has records that this gateway lacks, so clients may be writing to both; " +
 	"keep them away from it, run migrate save, and then empty it or remove replica.source"
 
-// watch reports the records that the former source of a promoted gateway has beyond the copies, until ctx ends.
-// It changes neither side. That the source is gone, or has been emptied, is as it should be.
+// watch polls the former source of a promoted gateway until ctx ends, and reports the topics in which it has records
+// that were never copied. It changes neither side. It is no problem if the source is unreachable, or has been emptied.
 func (f *follower) watch(ctx context.Context, p *pair.Pair) (err error) {
 	w := watcher{pair: p, first: map[cluster.Ref]int64{}}
 	for ; err == nil; err = backoff.Sleep(ctx, watchInterval) {
@@ -35,12 +35,15 @@ func (f *follower) watch(ctx context.Context, p *pair.Pair) (err error) {
 	return err
 }
 
+// watcher is one call of watch.
 type watcher struct {
 	pair *pair.Pair
-	// first has the log end offsets that were seen first. A log that has lost its tail can grow without passing its copy.
+	// first has each source partition's log end offset in the first poll. Any growth since then is new records, even if
+	// the log still ends before the copy does, as it can after it has lost its tail.
 	first map[cluster.Ref]int64
 }
 
+// poll returns the present findings.
 func (w watcher) poll(ctx context.Context) *phase {
 	ctx, cancel := context.WithTimeout(ctx, assess.MaxLag)
 	defer cancel()
@@ -64,6 +67,7 @@ func (w watcher) poll(ctx context.Context) *phase {
 	return now
 }
 
+// diverged reports whether the source has records of a topic beyond its copy, or has received any since the first poll.
 func (w watcher) diverged(s *observe.Snapshot, t *observe.Topic) (diverged bool) {
 	for _, p := range t.Partitions {
 		if !p.SourceBounds.Present() {

@@ -27,7 +27,7 @@ const (
 	Following State = "following" // it copies, or tries to
 	Waiting   State = "waiting"   // a migrate command has taken over for now
 	Promoted  State = "promoted"  // it follows nothing any more
-	Unknown   State = "unknown"   // the gateway that should follow does not say
+	Unknown   State = "unknown"   // the gateway that should follow reports nothing
 )
 
 // Status presents the verdict on a replica.
@@ -36,7 +36,7 @@ type Status struct {
 	// Source is replica.source. SourceID is the ID of the cluster whose topics the mirrors copy, if any.
 	Source   string `json:"source"`
 	SourceID string `json:"source_cluster_id"`
-	// Commits is when the source had only the commits that the replica has. It is zero if that is unknown.
+	// Commits is the time up to which the replica has all of the source's commits. It is zero if that is unknown.
 	Commits time.Time `json:"commits_as_of,omitzero"`
 	// Compared is when the last comparison of ACLs, quotas, users and configs began. It is zero while nothing is copied.
 	Compared time.Time `json:"settings_compared_at,omitzero"`
@@ -44,7 +44,7 @@ type Status struct {
 	RecordsCompared time.Time `json:"records_compared_at,omitzero"`
 	// LeftOut lists what is not copied on purpose.
 	LeftOut []string `json:"left_out,omitempty"`
-	// Time is that of the clock which the other times come from.
+	// Time is the present time by the gateway's clock, which the other times come from.
 	Time    time.Time `json:"time,omitzero"`
 	Mirrors []Mirror  `json:"mirrors"`
 	// Problems begin with the errors. Their messages include the remedies.
@@ -56,7 +56,7 @@ type Mirror struct {
 	Topic string `json:"topic"`
 	// Records is the number of offsets that are known to be left to copy.
 	Records int64 `json:"lag_records"`
-	// Complete is when the source had only records that the mirror has. It is zero if that is unknown.
+	// Complete is the time up to which the mirror has all of the source's records. It is zero if that is unknown.
 	Complete time.Time `json:"complete_until,omitzero"`
 }
 
@@ -65,7 +65,7 @@ type Problem struct {
 	Error   bool   `json:"error"`
 	Subject string `json:"subject"`
 	Message string `json:"message"`
-	// Difference says that it names something that the two sides do not have alike.
+	// Difference says that the problem is an item, such as a quota, that differs between the two sides.
 	Difference bool `json:"difference,omitempty"`
 	// Sensitive says that the message may name ACLs, quotas, users or configs.
 	Sensitive bool `json:"sensitive,omitempty"`

@@ -8,21 +8,23 @@ import (
 	"github.com/iggykafka/gateway/internal/replication/mirror"
 )
 
-// Batches are the content of import requests. The zero value is empty.
+// Batches builds the record batches of one import request from fetched chunks. A mirror's log must have no holes, so
+// offsets without a committed record are covered by empty batches. The zero value is empty.
 type Batches struct {
 	// Bytes are the batches of all partitions of one request.
 	Bytes []byte
 
 	builder record.Builder
-	end     int64 // of the partition that is being added
-	records int64
+	end     int64 // the offset after the batches so far, in the partition that is being added
+	records int64 // how many records those batches have
 }
 
-// maxRebuilt is below the 1 MiB that consumers fetch by default.
+// maxRebuilt limits the size of a rebuilt batch. It is below the 1 MiB that consumers fetch by default.
 const maxRebuilt = 1_000_000
 
-// Add moves a chunk's committed batches to b, until b has about limit bytes. It returns batches that
-// cover every offset from one offset up to the chunk's Next, and the number of records in them.
+// Add moves a chunk's committed batches to b, until b has about limit bytes. If b is empty, it takes a batch of any
+// size. It returns the added batches, which cover every offset from the offset from up to the chunk's Next, and the
+// number of records in them.
 func (b *Batches) Add(ctx context.Context, c *Chunk, from int64, limit int) (added []byte, records int64, err error) {
 	at := len(b.Bytes)
 	b.end, b.records = from, 0
@@ -36,8 +38,8 @@ func (b *Batches) Add(ctx context.Context, c *Chunk, from int64, limit int) (add
 	return b.Bytes[at:], b.records, nil
 }
 
-// addFirst copies the chunk's first batch as it is. One that has an old format, or that begins
-// before the chunk's Next, is rebuilt.
+// addFirst adds the chunk's first batch, raw. It normally copies the batch without decoding it. A batch that has an old
+// format, begins before the chunk's Next, or has no record for a consumer goes through rebuild instead.
 func (b *Batches) addFirst(ctx context.Context, c *Chunk, raw []byte, rebuildLimit int) error {
 	batch, _, err := record.Parse(raw)
 	if err != nil || batch.BaseOffset < c.Next || batch.Count == 0 || c.hidden(batch) {
@@ -52,10 +54,10 @@ func (b *Batches) addFirst(ctx context.Context, c *Chunk, raw []byte, rebuildLim
 	return nil
 }
 
-// rebuild adds one batch with the records that a consumer gets from the chunk's first batch, if
-// there are any, as far as they fit.
+// rebuild decodes the chunk's first batch, and adds a new batch with the records that a consumer would get, if there
+// are any. The records that exceed limit stay in the chunk.
 func (b *Batches) rebuild(ctx context.Context, c *Chunk, raw []byte, logAppendTime bool, limit int) error {
-	start := record.Start{BaseOffset: -1, LogAppendTime: logAppendTime}
+	start := record.Start{BaseOffset: -1, LogAppendTime: logAppendTime} // -1 until the first record
 	if _, err := c.eachOfFirst(ctx, raw, func(r *Record) bool {
 		room := limit
 		if start.BaseOffset < 0 {

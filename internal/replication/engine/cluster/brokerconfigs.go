@@ -11,17 +11,18 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// BrokerConfigs are those of one broker. Its Overrides are the dynamic configs that are set for it alone.
+// BrokerConfigs are the configs of one broker. Its Overrides are the dynamic configs that are set for it alone.
 type BrokerConfigs struct {
 	ID int32
 	Description
 }
 
-// DescribeBrokers returns the named configs of a cluster's brokers, in the order of their IDs. Each broker knows only
-// its own, so it asks all at once. It retries as [Cluster.RetryBrokers] does, and its error is fatal.
+// DescribeBrokers returns the named configs of a cluster's brokers, in the order of their IDs. A broker knows only its
+// own configs, so all brokers are asked in parallel. The failure of one is in its entry. It retries as
+// [Cluster.RetryBrokers] does, and returns only a fatal error.
 func (c *Cluster) DescribeBrokers(ctx context.Context, ids []int32, names []string) ([]BrokerConfigs, error) {
 	var all []BrokerConfigs
-	last := map[int32]BrokerConfigs{}
+	last := map[int32]BrokerConfigs{} // so that a retry asks only the brokers that have not responded
 	err := c.RetryBrokers(ctx, ids, func(ids []int32) (err error) {
 		all = make([]BrokerConfigs, len(ids))
 		var asking sync.WaitGroup

@@ -10,13 +10,14 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// brokers remembers which brokers let requests time out. Each further request to such a broker would
-// delay the partitions of all others, so it fails at once until a probe gets a response.
+// brokers remembers which brokers are silent, which means that they let requests time out. Each further request to such
+// a broker would delay the partitions of all others. So those requests fail at once, while a probe in the background
+// finds out when the broker responds again. The only broker of a cluster never counts as silent.
 type brokers struct {
 	mu      sync.Mutex
-	known   []int32
-	silent  map[int32]error
-	probing map[int32]bool
+	known   []int32         // the brokers in the last metadata
+	silent  map[int32]error // each with the error of its last request
+	probing map[int32]bool  // a probe is in flight
 }
 
 // slowFailure is the duration from which a failed request counts as timed out.
@@ -30,7 +31,7 @@ func (b *brokers) setKnown(ids []int32) {
 	b.known = ids
 }
 
-// note stores the outcome of a request.
+// note stores whether a broker is silent, judging by the outcome of a request.
 func (b *brokers) note(id int32, sent time.Time, err error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -40,7 +41,8 @@ func (b *brokers) note(id int32, sent time.Time, err error) {
 	}
 }
 
-// silence returns the error of a silent broker, and whether the caller must probe it.
+// silence returns a broker's last error if it is silent, and otherwise nil. probe is true if the caller must send a
+// probe, because none is in flight.
 func (b *brokers) silence(id int32) (probe bool, err error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -50,7 +52,7 @@ func (b *brokers) silence(id int32) (probe bool, err error) {
 	return probe, b.silent[id]
 }
 
-// AnyBroker returns the receiver of a request that every broker can serve. It avoids silent ones.
+// AnyBroker returns where to send a request that every broker can serve. It avoids the silent brokers.
 func (c *Cluster) AnyBroker() kmsg.Requestor {
 	b := c.brokers
 	b.mu.Lock()
@@ -67,14 +69,16 @@ func (c *Cluster) AnyBroker() kmsg.Requestor {
 	return chosen
 }
 
-// CheckingClusterID returns a view of c in which a response from AnyBroker counts only if that broker then
-// names a cluster ID. An address may have passed to another cluster. Metadata must have succeeded before.
+// CheckingClusterID returns a view of c that accepts a response from AnyBroker only if the same broker, asked directly
+// afterwards, has the cluster ID id. That matters because a broker's address may have passed to another cluster.
+// Metadata must have succeeded before.
 func (c *Cluster) CheckingClusterID(id string) *Cluster {
 	view := *c
 	view.id = id
 	return &view
 }
 
+// identified is a broker whose cluster ID is checked after each request.
 type identified struct{ broker }
 
 func (b identified) Request(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
@@ -102,7 +106,7 @@ func (c *Cluster) broker(id int32) broker { return broker{c, id} }
 
 func (b broker) Request(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
 	probe, err := b.cluster.brokers.silence(b.id)
-	if probe { // it ends with the client
+	if probe { // closing the client ends the probe
 		go func() { _, _ = b.send(b.cluster.Client.Context(), kmsg.NewPtrApiVersionsRequest()) }()
 	}
 	if err != nil {

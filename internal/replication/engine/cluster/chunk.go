@@ -21,32 +21,33 @@ type Record struct {
 	Offset, Timestamp int64
 	Key, Value        []byte // nil: null
 	Headers           record.Headers
-	// Codec is that of the record's batch.
+	// Codec is the compression of the record's batch.
 	Codec record.Codec
 }
 
 // Size returns the bytes of the key, the value and the headers.
 func (r *Record) Size() int { return len(r.Key) + len(r.Value) + r.Headers.Bytes() }
 
-// Chunk is what one fetch returned for a partition. It decompresses one record at a time, so its
-// memory does not depend on the compression ratio.
+// Chunk is what one fetch has returned for a partition. Its methods consume it from the front. It decompresses one
+// record at a time, so its memory does not depend on the compression ratio.
 type Chunk struct {
-	// Next is the offset from which to go on: every record before it has been visited.
+	// Next is the offset to read next: every record before it has been visited.
 	Next int64
-	// End is the offset up to which the partition could be read.
+	// End is the offset up to which the partition could be read: its last stable offset, or for an Uncommitted read its
+	// high watermark.
 	End int64
-	// PassedGap says that Next has passed an offset whose record was removed. Markers and aborted
-	// records do not count.
+	// PassedGap says that Next has passed an offset whose record was removed, as by compaction. Transaction markers and
+	// aborted records do not count.
 	PassedGap bool
 	// DropsOldTombstones says that the broker may count delete.retention.ms from when a tombstone was
 	// written, and not from the compaction that removed its key's values (KIP-534).
 	DropsOldTombstones bool
 
-	fetch    func(context.Context, int64) Fetched // the partition from another offset
-	hide     func(record.Batch) bool
+	fetch    func(context.Context, int64) Fetched // fetches the same partition from another offset
+	hide     func(record.Batch) bool              // Read.Hide
 	huge     HugeRecords
-	batches  []byte
-	aborted  []kmsg.FetchResponseTopicPartitionAbortedTransaction // those that begin later, in order
+	batches  []byte                                               // the batches that are left
+	aborted  []kmsg.FetchResponseTopicPartitionAbortedTransaction // the aborted transactions that begin after Next, in order
 	aborting map[int64]bool                                       // producers within an aborted transaction
 }
 
@@ -62,12 +63,12 @@ func newChunk(p *kmsg.FetchResponseTopicPartition, offset int64, isolation Isola
 	return c
 }
 
-// The start of a batch is the same in all message formats.
+// All message formats begin a batch with its offset, its length and, at the same position, its magic byte.
 const (
-	atLength   = 8
-	atMagic    = 16
-	logPrefix  = 12
-	maxDecoded = 1 << 30
+	atLength   = 8       // where the length is
+	atMagic    = 16      // where the magic byte is
+	logPrefix  = 12      // the bytes that the length does not count
+	maxDecoded = 1 << 30 // the limit for decompression
 )
 
 // first returns the first batch, or nil. A response may end in a part of a batch.
@@ -88,7 +89,7 @@ func (c *Chunk) Empty() bool { return c.first() == nil }
 // Size returns the bytes of the batches that are left.
 func (c *Chunk) Size() int { return len(c.batches) }
 
-// Cut drops the batches from an offset on, which must be one at which a batch began.
+// Cut drops the batches from an offset on. The offset must not lie inside a batch.
 func (c *Chunk) Cut(offset int64) {
 	c.End = min(c.End, offset)
 	for rest := *c; !rest.Empty(); rest.batches = rest.batches[len(rest.first()):] {
@@ -102,13 +103,14 @@ func (c *Chunk) Cut(offset int64) {
 	}
 }
 
-// Peek is Each, but leaves the chunk as it is.
+// Peek is like Each, but consumes nothing.
 func (c *Chunk) Peek(ctx context.Context, visit func(*Record) bool) error {
 	view := *c
 	view.aborting = maps.Clone(c.aborting)
 	return view.Each(ctx, visit)
 }
 
+// errDeclined ends the decoding of a batch once the visit function has returned false.
 var errDeclined = errors.New("declined")
 
 // Each visits the records from Next on, without markers and aborted records. If visit returns
@@ -125,7 +127,7 @@ func (c *Chunk) Each(ctx context.Context, visit func(*Record) bool) error {
 
 // BatchError is about a batch that a broker has sent, and that cannot be decoded.
 type BatchError struct {
-	// Offset is the first that was not read. Next is the one after the batch, as far as its header tells.
+	// Offset is the first offset that was not read. Next is the offset after the batch, as far as its header tells.
 	Offset, Next int64
 	Format       byte
 	Cause        error
@@ -137,7 +139,7 @@ func (e *BatchError) Error() string {
 
 func (e *BatchError) Unwrap() error { return e.Cause }
 
-// eachOfFirst is Each for the first batch. It reports whether it has visited all of that.
+// eachOfFirst is Each for the first batch, raw. It reports whether it has consumed the whole batch.
 func (c *Chunk) eachOfFirst(ctx context.Context, raw []byte, visit func(*Record) bool) (bool, error) {
 	read := c.readBatch
 	if raw[atMagic] < 2 {
@@ -159,7 +161,7 @@ func (c *Chunk) eachOfFirst(ctx context.Context, raw []byte, visit func(*Record)
 	return true, nil
 }
 
-// EachToEnd is Each, but fetches more of the partition until it has reached End.
+// EachToEnd is like Each, but fetches more of the partition until it has reached the present End.
 func (c *Chunk) EachToEnd(ctx context.Context, visit func(*Record) bool) error {
 	for end, fetched := c.End, int64(-1); ; {
 		if err := c.Each(ctx, visit); err != nil || !c.Empty() || c.Next >= end {
@@ -181,6 +183,7 @@ func (c *Chunk) EachToEnd(ctx context.Context, visit func(*Record) bool) error {
 	}
 }
 
+// readBatch visits the records of a batch in the current message format, and moves Next past it.
 func (c *Chunk) readBatch(ctx context.Context, raw []byte, visit func(*Record) bool) error {
 	b, _, err := record.Parse(raw)
 	if err != nil {
@@ -197,13 +200,14 @@ func (c *Chunk) readBatch(ctx context.Context, raw []byte, visit func(*Record) b
 			if !b.LogAppendTime() {
 				out.Timestamp = b.BaseTimestamp + r.TimestampDelta
 			}
-			err := c.offer(&out, visit)                                  // which skips the records that it has seen
-			out.Key, out.Value, out.Headers = nil, nil, record.Headers{} // a huge record must not outlive its turn
+			err := c.offer(&out, visit)                                  // skips the records below Next
+			out.Key, out.Value, out.Headers = nil, nil, record.Headers{} // so that a huge record can be collected
 			return err
 		}); err != nil {
 			return err
 		}
 	}
+	// Offsets before a hidden batch are a gap, but the batch's own offsets are not.
 	if hidden {
 		c.skipTo(b.BaseOffset)
 		c.Next = max(c.Next, b.LastOffset()+1)
@@ -212,14 +216,16 @@ func (c *Chunk) readBatch(ctx context.Context, raw []byte, visit func(*Record) b
 	return nil
 }
 
-// skipTo passes offsets that have no record.
+// skipTo moves Next over offsets that have no record, and notes the gap.
 func (c *Chunk) skipTo(offset int64) {
 	if offset > c.Next {
 		c.Next, c.PassedGap = offset, true
 	}
 }
 
-// hidden follows the transactions, and reports whether a batch is a marker or aborted.
+// hidden reports whether a consumer gets none of a batch's records: it is a transaction marker, is aborted, or is
+// hidden by Read.Hide. It must see the batches in order, because it tracks which producers are in an aborted
+// transaction.
 func (c *Chunk) hidden(b record.Batch) bool {
 	for len(c.aborted) > 0 && c.aborted[0].FirstOffset <= b.LastOffset() {
 		if c.aborting == nil {
@@ -233,6 +239,7 @@ func (c *Chunk) hidden(b record.Batch) bool {
 	return c.hide != nil && c.hide(b) || b.Control() || b.Transactional() && c.aborting[b.ProducerID]
 }
 
+// offer visits a record unless it lies below Next, and moves Next past it if visit accepts it.
 func (c *Chunk) offer(r *Record, visit func(*Record) bool) error {
 	if r.Offset < c.Next {
 		return nil

@@ -1,5 +1,9 @@
-// Package cluster is the migration's client for one side. It sends Fetch and Produce requests
-// itself, because a migration chooses its own batch boundaries and sequence numbers.
+// Package cluster is a migration's client for one side, which is the source or the target cluster. It sends Fetch and
+// Produce requests itself, because a migration chooses its own batch boundaries and sequence numbers.
+//
+// An error is temporary if the same request may succeed later ([IsTemporary]). It is fatal if the whole operation must
+// end, because the context has ended or retries have timed out ([IsFatal]). A view of a [Cluster] shares its
+// connections, and differs in one setting. A clone has connections of its own, for another goroutine.
 //
 // These invariants hold:
 //
@@ -65,7 +69,7 @@ type Metadata struct {
 	ID      string
 	Brokers []int32
 	Topics  map[string]Topic
-	// Unknown says why the cluster does not tell whether it has some topics.
+	// Unknown has the topics of which the cluster does not reveal whether they exist, each with the reason.
 	Unknown map[string]error
 }
 
@@ -74,7 +78,7 @@ func (m Metadata) MayHave(topic string) bool {
 	return m.Topics[topic].Name != "" || m.Unknown[topic] != nil
 }
 
-// Options say how a Cluster treats errors that may pass, and huge records.
+// Options say how a Cluster treats temporary errors and huge records.
 type Options struct {
 	// Name is "source" or "target".
 	Name string
@@ -86,27 +90,27 @@ type Options struct {
 	HugeRecords HugeRecords
 }
 
-// Cluster is a client with the metadata that it saw last. One goroutine at a time may use it.
+// Cluster is a client of one side, with the partition leaders that it saw last. One goroutine at a time may use it.
 type Cluster struct {
 	Options
 	Client *kgo.Client
 	Admin  *kadm.Client
 
-	topics  map[string]Topic
-	brokers *brokers      // shared with the clones
-	limit   time.Duration // of WithRetryLimit; 0: none
-	id      string        // of CheckingClusterID, or empty
-	pacing  int64         // of RateLimited; 0: none
+	topics  map[string]Topic // the cached metadata; a topic is dropped after an error
+	brokers *brokers         // shared with the clones
+	limit   time.Duration    // the limit of WithRetryLimit, or 0
+	id      string           // the ID of CheckingClusterID, or empty
+	pacing  int64            // the bytes per second of RateLimited, or 0
 	// halvings is how often the size of fetches is halved, to fit a quota.
 	halvings int
 	// served is when a fetch of this Cluster or a clone last returned records, in Unix nanoseconds.
 	served *atomic.Int64
 }
 
-// maxResponse admits the largest record that the gateway stores by default.
+// maxResponse limits the size of a response. It admits the largest record that the gateway stores by default.
 const maxResponse = 256 << 20
 
-// New returns a Cluster with its own connections and the settings of a client.
+// New returns a Cluster that has its own connections, and the same options as the client like.
 func New(like *kgo.Client, o Options, opts ...kgo.Opt) (*Cluster, error) {
 	// Retry decides how long to go on. The client's own retries only replace a connection or a coordinator.
 	client, err := kgo.NewClient(slices.Concat(like.Opts(), opts, []kgo.Opt{kgo.BrokerMaxReadBytes(maxResponse), kgo.RequestRetries(2)})...)
@@ -139,8 +143,9 @@ func (c *Cluster) Metadata(ctx context.Context) (m Metadata, err error) {
 	return m, err
 }
 
-// LookUpOmitted asks by name for the topics that m omits, because a list also omits those that the client
-// may not describe. Afterwards, such a topic is proven absent unless m may have it. It retries.
+// LookUpOmitted asks by name for those of the topics that m omits, because a list of all topics also omits the ones
+// that the client may not describe. It adds each topic to m.Topics or m.Unknown, unless the cluster says that it does
+// not exist. Afterwards, m.MayHave is false only for a topic that is proven absent. It retries.
 func (c *Cluster) LookUpOmitted(ctx context.Context, m Metadata, names []string) error {
 	if names = slices.DeleteFunc(slices.Compact(slices.Sorted(slices.Values(names))), m.MayHave); len(names) == 0 {
 		return nil
@@ -155,8 +160,8 @@ func (c *Cluster) LookUpOmitted(ctx context.Context, m Metadata, names []string)
 	})
 }
 
-// CheckTopicID returns ErrNoTopic if a partition's topic was deleted or recreated. Requests that only name it cannot
-// tell. It retries.
+// CheckTopicID returns ErrNoTopic if a partition's topic was deleted or recreated. Requests that identify a topic only
+// by its name cannot notice a recreation. It retries.
 func (c *Cluster) CheckTopicID(ctx context.Context, ref Ref) error {
 	var now Metadata
 	if err := c.Retry(ctx, func() (err error) {
@@ -171,7 +176,8 @@ func (c *Cluster) CheckTopicID(ctx context.Context, ref Ref) error {
 	return nil
 }
 
-// metadata describes the named topics, or all for nil. It omits those that do not exist.
+// metadata describes the named topics, or all if names is nil, and updates the cache. It omits the topics that do not
+// exist.
 func (c *Cluster) metadata(ctx context.Context, names []string) (Metadata, error) {
 	req := kmsg.NewPtrMetadataRequest()
 	if names != nil {
@@ -227,7 +233,8 @@ type Ref struct {
 	ID TopicID
 }
 
-// route groups the indexes of refs by leader. It calls fail for those that have none.
+// route groups partitions by their leader: it returns the indexes into refs for each leader's ID. It first refreshes
+// the metadata of the topics for which it has no leader. It calls fail for each index that still has none.
 func (c *Cluster) route(ctx context.Context, refs []Ref, fail func(int, error)) map[int32][]int {
 	var unknown []string
 	for _, r := range refs {
@@ -256,6 +263,7 @@ func (c *Cluster) route(ctx context.Context, refs []Ref, fail func(int, error)) 
 	return byLeader
 }
 
+// leader returns a partition's leader according to the cached metadata.
 func (c *Cluster) leader(r Ref) (int32, error) {
 	t := c.topics[r.Topic]
 	switch {
@@ -274,7 +282,8 @@ type responseKey struct {
 	index int32
 }
 
-// positions finds the request's entry for a partition of a response.
+// positions maps a partition of a response to its index in the caller's list. It has each under its topic's name and
+// ID.
 type positions map[responseKey]int
 
 func (p positions) add(t Topic, index int32, i int) {

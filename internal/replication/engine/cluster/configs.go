@@ -49,8 +49,8 @@ func (c Configs) Retention(name string) int64 {
 	return c.Int(name)
 }
 
-// WithImpliedDefaults adds the configs that an older source lacks, with the values that it behaves by. Before
-// Kafka 3.6, one config limits timestamps in both directions, and by default it does not.
+// WithImpliedDefaults adds the configs that an older source lacks, with the values that match its behavior. Before
+// Kafka 3.6, a single config limits timestamps in both directions, and by default it sets no limit.
 func (c Configs) WithImpliedDefaults() Configs {
 	limit := cmp.Or(c["message.timestamp.difference.max.ms"], strconv.FormatInt(math.MaxInt64, 10))
 	all := Configs{"message.timestamp.before.max.ms": limit, "message.timestamp.after.max.ms": limit}
@@ -58,7 +58,7 @@ func (c Configs) WithImpliedDefaults() Configs {
 	return all
 }
 
-// IsClusterSpecific reports whether a topic config belongs to one cluster.
+// IsClusterSpecific reports whether a topic config makes sense only in its own cluster, and so is never copied.
 func IsClusterSpecific(name string) bool {
 	return strings.HasSuffix(name, ".replication.throttled.replicas") || name == topicconfig.MirrorSource || topicconfig.IggyOnly(name)
 }
@@ -70,11 +70,11 @@ type Description struct {
 	Err                  error
 }
 
-// NamesPerRequest bounds the size of responses about topics or groups.
+// NamesPerRequest is the most topics or groups that one request names, which bounds the size of the response.
 const NamesPerRequest = 200
 
-// Describe returns the named configs of many topics or groups, or all their configs. It retries
-// requests that fail as a whole.
+// Describe returns a Description of each named topic or group, with the given configs, or with all if none is given. It
+// retries requests that fail as a whole. It returns only a fatal error, and puts any other into the Descriptions.
 func (c *Cluster) Describe(ctx context.Context, kind kmsg.ConfigResourceType, names []string, configs ...string) (map[string]Description, error) {
 	all := map[string]Description{}
 	for chunk := range slices.Chunk(names, NamesPerRequest) {

@@ -8,7 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// EpochLookup asks where a partition's records of a leader epoch and of earlier ones end.
+// EpochLookup asks at which offset a leader epoch ends in a partition, as a Kafka follower does to find a truncation.
 type EpochLookup struct {
 	Ref
 	Epoch int32
@@ -18,7 +18,8 @@ type EpochLookup struct {
 	Err error
 }
 
-// LookUpEpochEnds sets the outcome of at most one lookup in each partition. It retries.
+// LookUpEpochEnds sets End and Err in each lookup. No two lookups may be for the same partition. It retries those that
+// fail with a temporary error. If a broker is too old for the request, End is -1 and Err is nil.
 func (c *Cluster) LookUpEpochEnds(ctx context.Context, lookups []*EpochLookup) {
 	left := slices.Clone(lookups)
 	err := c.Retry(ctx, func() error {
@@ -43,12 +44,13 @@ func (c *Cluster) LookUpEpochEnds(ctx context.Context, lookups []*EpochLookup) {
 	}
 }
 
+// askLeadersForEpochEnds makes one attempt, with one request to each leader.
 func (c *Cluster) askLeadersForEpochEnds(ctx context.Context, lookups []*EpochLookup) {
 	refs := make([]Ref, len(lookups))
 	for i, l := range lookups {
 		refs[i] = l.Ref
 		l.Err = errOmitted
-		delete(c.topics, l.Topic) // the epoch has changed, so the leader may have too
+		delete(c.topics, l.Topic) // a caller asks after a new epoch, so the cached leader may be outdated
 	}
 	for leader, indexes := range c.route(ctx, refs, func(i int, err error) { lookups[i].Err = err }) {
 		req, asked := kmsg.NewPtrOffsetForLeaderEpochRequest(), map[Partition]*EpochLookup{}

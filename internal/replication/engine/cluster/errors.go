@@ -90,7 +90,7 @@ func ofSide(side string, err error) error {
 	return sideError{side, err}
 }
 
-// Explained joins an error of kadm and the broker's message.
+// Explained adds the broker's message to an error that kadm has returned.
 func Explained(err error, message string) error {
 	if code := (*kerr.Error)(nil); errors.As(err, &code) {
 		return ResponseError(code.Code, &message)
@@ -110,6 +110,7 @@ func ResponseError(code int16, message *string) error {
 	return refusal{err, *message}
 }
 
+// refusal is an error code with the broker's message.
 type refusal struct {
 	code    *kerr.Error
 	message string
@@ -118,7 +119,8 @@ type refusal struct {
 func (r refusal) Error() string { return r.code.Message + ": " + r.message }
 func (r refusal) Unwrap() error { return r.code }
 
-// UnlessFull makes the error of a full disk permanent. Waiting for space would keep a replica from freeing any.
+// UnlessFull returns err as it is, unless it reports a full disk. It then makes the error permanent, because a replica
+// that waited for space could not go on to free any.
 func UnlessFull(err error) error {
 	if errors.Is(err, kerr.KafkaStorageError) {
 		return errors.New("the disk is full or has failed: " + err.Error())

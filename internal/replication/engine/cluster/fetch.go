@@ -25,7 +25,7 @@ const (
 type Read struct {
 	Ref
 	Offset int64
-	// Epoch, unless nil, makes the read fail if the partition's leader epoch is another.
+	// Epoch, unless nil, makes the read fail if the partition has a different leader epoch.
 	Epoch *int32
 	// Hide, unless nil, sees each batch, and leaves out its records by returning true.
 	Hide func(record.Batch) bool
@@ -42,14 +42,15 @@ type Fetched struct {
 // ErrThrottled is about a fetch that a quota has left empty.
 var ErrThrottled = fmt.Errorf("a quota throttles the migration; raise its consumer_byte_rate if that lasts: %w", ErrAgain)
 
+// maxHalvings limits how far throttling shrinks a fetch: to 1/1024 of its size.
 const maxHalvings = 10
 
-// remoteReadMillis is the wait time of a fetch. Without a minimum size, no broker waits for new
-// records. But Kafka 3.6 and 3.7 interrupt a read from tiered storage after that time.
+// remoteReadMillis is the MaxWaitMillis of a fetch. The fetch asks for no minimum size, so no broker waits for new
+// records. But Kafka 3.6 and 3.7 interrupt a read from tiered storage after that time, so it must be long.
 const remoteReadMillis = 10_000
 
-// Fetch reads about limit bytes in all, without waiting for new records. Earlier reads go first,
-// so later ones may get an empty chunk although their partitions have records.
+// Fetch makes the reads, with one request to each leader, and returns about limit bytes in all. It does not wait for
+// new records. Earlier reads go first, so later ones may get an empty chunk although their partitions have records.
 func (c *Cluster) Fetch(ctx context.Context, reads []Read, isolation Isolation, limit int) []Fetched {
 	results, refs := make([]Fetched, len(reads)), make([]Ref, len(reads))
 	for i, r := range reads {
@@ -107,7 +108,7 @@ func (c *Cluster) Fetch(ctx context.Context, reads []Read, isolation Isolation, 
 	}
 	for i, r := range results {
 		if r.Err != nil && !errors.Is(r.Err, ErrThrottled) {
-			delete(c.topics, refs[i].Topic)
+			delete(c.topics, refs[i].Topic) // its leader may have changed
 		}
 	}
 	return results
@@ -121,8 +122,9 @@ func dropsOldTombstones(fetchVersion int16, batches []byte) bool {
 	return oldBroker || oldFormat
 }
 
-// pace returns the error of a whole response, and adapts the size of fetches. A broker withholds a
-// response that would exceed the quota, so smaller ones get through sooner.
+// pace returns the error of a whole response, and adapts the size of later fetches to the quota. A broker withholds a
+// response that would exceed the quota, so smaller ones get through sooner. A withheld response quarters the size, and
+// any other doubles it again.
 func (c *Cluster) pace(resp *kmsg.FetchResponse) error {
 	if resp.ErrorCode == 0 && resp.ThrottleMillis > 0 && len(resp.Topics) == 0 {
 		c.halvings = min(c.halvings+2, maxHalvings)

@@ -16,8 +16,8 @@ import (
 	"golang.org/x/sync/errgroup"
 )
 
-// ListGroups returns the groups that some brokers coordinate. With an error, it returns those of
-// the brokers that have responded. It retries.
+// ListGroups returns the groups of all brokers in m. With an error, it still returns the groups of the brokers that
+// have responded. It retries.
 func (c *Cluster) ListGroups(ctx context.Context, m Metadata) (listed kadm.ListedGroups, err error) {
 	err = c.RetryBrokers(ctx, m.Brokers, func(ids []int32) (failed error) {
 		listed = kadm.ListedGroups{}
@@ -38,7 +38,8 @@ func (c *Cluster) ListGroups(ctx context.Context, m Metadata) (listed kadm.Liste
 	return listed, err
 }
 
-// addStates completes the list of a broker before Kafka 2.6. A group that may not be described keeps an empty state.
+// addStates fills in the groups' states, which ListGroups lacks before Kafka 2.6. A group that the client may not
+// describe keeps an empty state.
 func (c *Cluster) addStates(ctx context.Context, listed kadm.ListedGroups) error {
 	names := slices.DeleteFunc(listed.Groups(), func(name string) bool { return listed[name].State != "" })
 	for chunk := range slices.Chunk(names, NamesPerRequest) {
@@ -66,14 +67,15 @@ const Earliest = -2
 // GroupOffsets are a group's offsets, or why they cannot be read. A committed offset can be Earliest.
 type GroupOffsets struct {
 	kadm.OffsetResponses
-	// AlsoCommitted has the topics for which a share group's ID has committed offsets too, which a gateway with the
-	// memory coordinator allows.
+	// AlsoCommitted is set only for a share group. It has the topics for which the same group ID also has a consumer
+	// group's committed offsets, which a gateway with the memory coordinator allows.
 	AlsoCommitted []string
 	Err           error
 }
 
-// FetchOffsets returns the committed offsets of groups, and the start offsets of those that are listed as share groups.
-// Only the latter can be negative. Its own error is fatal. It retries.
+// FetchOffsets returns the committed offsets of the named groups, or the start offsets of those that listed shows as
+// share groups. A committed offset is negative only if it is Earliest, but a start offset can be -1. It returns only a
+// fatal error, and puts any other into the group's entry. It retries.
 func (c *Cluster) FetchOffsets(ctx context.Context, names []string, listed kadm.ListedGroups) (map[string]GroupOffsets, error) {
 	all := make(map[string]GroupOffsets, len(names))
 	var (
@@ -97,6 +99,8 @@ func (c *Cluster) FetchOffsets(ctx context.Context, names []string, listed kadm.
 // offsetRequests is how many requests FetchOffsets has in flight, so that it does not take a round trip for each.
 const offsetRequests = 8
 
+// fetchOffsets is FetchOffsets for as many groups as one request holds. A retry asks only for those that had a
+// temporary error.
 func (c *Cluster) fetchOffsets(ctx context.Context, names []string, listed kadm.ListedGroups) (map[string]GroupOffsets, error) {
 	all, left := make(map[string]GroupOffsets, len(names)), slices.Clone(names)
 	if err := c.Retry(ctx, func() (again error) {

@@ -15,14 +15,16 @@ const (
 	freedAtOnce = 128 << 20
 )
 
-// HugeRecords lets the clusters that share it decode only one huge record at a time. A batch of 100 KB can hold a
-// record of 1 GB. A function that visits a record must then not wait for another scan. nil sets no limit.
+// HugeRecords is a semaphore that lets the clusters which share it decode only one huge record at a time. That bounds
+// their memory, because a compressed batch of 100 KB can hold a record of 1 GB. A function that visits a record may
+// hold the semaphore, and so must not wait for another scan. A nil HugeRecords sets no limit.
 type HugeRecords chan struct{}
 
 // NewHugeRecords returns an unused limit.
 func NewHugeRecords() HugeRecords { return make(HugeRecords, 1) }
 
-// read is record.Batch.Read, but begins again with the first record when it meets a huge one.
+// read is like record.Batch.Read. It first tries without the semaphore. If it meets a huge record, it takes the
+// semaphore and reads the batch again from its start, so visit can get the first records twice.
 func (h HugeRecords) read(ctx context.Context, b record.Batch, visit func(*record.Record) error) error {
 	if h == nil {
 		return b.Read(ctx, maxDecoded, visit)

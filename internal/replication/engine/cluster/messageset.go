@@ -13,7 +13,8 @@ import (
 	"github.com/iggykafka/gateway/core/record"
 )
 
-// The fields of a message after its magic byte. Format 0 has no timestamp.
+// These are the positions of a message's fields after its magic byte, and a flag in its attributes. Format 0 has no
+// timestamp.
 const (
 	atAttributes  = atMagic + 1
 	atTimestamp   = atMagic + 2

@@ -21,7 +21,9 @@ func ImportOptions() []kgo.Opt {
 	return []kgo.Opt{kgo.MaxVersions(versions), kgo.SoftwareNameAndVersion(mirror.Software, "1")}
 }
 
-// Import appends batches to a mirror of MirrorSource whose log ends at ExpectedEnd, and advances its start to NewLogStart.
+// Import appends batches to one partition of a mirror, and raises its log start offset to NewLogStart. The target
+// refuses it unless the topic's mirror.source is MirrorSource, and the log ends at ExpectedEnd. [mirror.Import] has the
+// details.
 type Import struct {
 	Ref
 	MirrorSource             string
@@ -36,7 +38,7 @@ type Imported struct {
 	Err        error
 }
 
-// Import sends at most one import to each partition.
+// Import sends the imports, and returns their outcomes in the same order. No two may be for the same partition.
 func (c *Cluster) Import(ctx context.Context, imports []Import) []Imported {
 	results, refs := make([]Imported, len(imports)), make([]Ref, len(imports))
 	for i, in := range imports {
@@ -69,7 +71,8 @@ func (c *Cluster) Import(ctx context.Context, imports []Import) []Imported {
 	return results
 }
 
-// ProbeImports returns why a plugin would refuse imports into each of some topics, which need not exist. It retries.
+// ProbeImports returns, for each topic, why the target would refuse imports because of a plugin, or nil. The topics
+// need not exist. It retries.
 func (c *Cluster) ProbeImports(ctx context.Context, topics []string) (refusals []error, _ error) {
 	req := mirror.ImportRequest{Probes: topics}
 	err := c.Retry(ctx, func() error {
@@ -85,8 +88,8 @@ func (c *Cluster) ProbeImports(ctx context.Context, topics []string) (refusals [
 	return refusals, err
 }
 
-// ImportedEnds returns the offsets at which the imported records of a topic end. They have leader
-// epoch 0, and the records after its promotion a later one. It retries.
+// ImportedEnds returns the offset at which the imported records end in each partition of a promoted topic. Imported
+// records have leader epoch 0, and those after the promotion a later one, so it asks where epoch 0 ends. It retries.
 func (c *Cluster) ImportedEnds(ctx context.Context, t Topic) (map[Partition]int64, error) {
 	var req kadm.OffsetForLeaderEpochRequest
 	for _, p := range t.Partitions() {
@@ -112,7 +115,8 @@ type Mirror struct {
 	MirrorSource string
 }
 
-// CommitToMirrors commits offsets as an admin tool does, unless their topics were promoted.
+// CommitToMirrors commits offsets as an admin tool does, without joining the group. mirrors has their topics by name.
+// The target refuses the offsets of a topic that has been promoted.
 func (c *Cluster) CommitToMirrors(ctx context.Context, group string, offsets kadm.Offsets, mirrors map[string]Mirror) error {
 	req := kmsg.NewPtrOffsetCommitRequest()
 	req.Group = group
@@ -145,7 +149,7 @@ func (c *Cluster) CommitToMirrors(ctx context.Context, group string, offsets kad
 	return nil
 }
 
-// SetStartOffsets sets those of a share group, unless their topics are mirrors that were promoted.
+// SetStartOffsets sets a share group's start offsets. The target refuses those of a mirror that has been promoted.
 func (c *Cluster) SetStartOffsets(ctx context.Context, group string, offsets kadm.Offsets, mirrors map[string]Mirror) error {
 	req := kmsg.AlterShareGroupOffsetsRequest{GroupID: group}
 	for name, partitions := range offsets {

@@ -18,7 +18,8 @@ type Bounds struct {
 	LeaderEpoch int32
 }
 
-// Bounds returns the bounds of all partitions, or an error. It omits those whose topic is deleted, and retries.
+// Bounds returns the bounds of the partitions, and an error if any cannot be read. It omits a partition whose topic was
+// deleted, without an error. It retries.
 func (c *Cluster) Bounds(ctx context.Context, partitions []Partition) (map[Partition]Bounds, error) {
 	bounds, failed, err := c.BoundsOrErrors(ctx, partitions)
 	for _, p := range partitions {
@@ -29,7 +30,7 @@ func (c *Cluster) Bounds(ctx context.Context, partitions []Partition) (map[Parti
 	return bounds, err
 }
 
-// BoundsOrErrors returns either the bounds or an error for each partition. Its own error is fatal. It retries.
+// BoundsOrErrors returns either the bounds or an error for each partition. err is a fatal error. It retries.
 func (c *Cluster) BoundsOrErrors(ctx context.Context, partitions []Partition) (bounds map[Partition]Bounds, failed map[Partition]error, err error) {
 	bounds, failed = make(map[Partition]Bounds, len(partitions)), map[Partition]error{}
 	left := slices.Clone(partitions)
@@ -45,7 +46,8 @@ func (c *Cluster) BoundsOrErrors(ctx context.Context, partitions []Partition) (b
 		ends, stables := starts, starts
 		// If all have failed, further requests would only wait for their own timeouts, and delay the report of an outage.
 		if slices.ContainsFunc(starts, func(l Listed) bool { return l.Err == nil }) {
-			// The end comes before the stable offset, so that new records do not look like an open transaction.
+			// The end is read before the last stable offset. In the other order, records that arrive in between would
+			// look like an open transaction.
 			ends, stables = list(latest, Uncommitted), list(latest, Committed)
 		}
 		var temporary []Partition
@@ -95,7 +97,7 @@ type Listed struct {
 	Err               error
 }
 
-// ListOffsets makes at most one lookup in each partition.
+// ListOffsets makes the lookups, and returns their outcomes in the same order. No two may be for the same partition.
 func (c *Cluster) ListOffsets(ctx context.Context, lookups []Lookup, isolation Isolation) []Listed {
 	results, refs := make([]Listed, len(lookups)), make([]Ref, len(lookups))
 	for i, l := range lookups {

@@ -24,7 +24,8 @@ type Written struct {
 
 const produceTimeoutMillis = 30_000
 
-// Produce sends at most one batch to each partition, and waits for all replicas.
+// Produce sends the batches with acks=all, and returns their outcomes in the same order. No two may be for the same
+// partition.
 func (c *Cluster) Produce(ctx context.Context, writes []Write) []Written {
 	results, refs := make([]Written, len(writes)), make([]Ref, len(writes))
 	for i, w := range writes {
@@ -78,7 +79,8 @@ func (c *Cluster) NewProducerID(ctx context.Context) (id int64, err error) {
 	return id, err
 }
 
-// SealBatch completes a batch as that of a producer which has stored a number of records before it.
+// SealBatch finishes a batch for an idempotent producer with epoch 0. stored is the number of records that the producer
+// has written to the partition before, from which the batch gets its sequence number.
 func SealBatch(b *record.Builder, producer, stored int64) ([]byte, error) {
 	batch, _, err := record.Parse(b.Finish(-1))
 	if err != nil {

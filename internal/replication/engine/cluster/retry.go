@@ -11,9 +11,10 @@ import (
 	"github.com/iggykafka/gateway/internal/util/backoff"
 )
 
-// Outage times a series of temporary errors. The zero value has seen none.
+// Outage tracks a series of temporary errors, to tell when they should be reported and when to give up. The zero value
+// has seen none.
 type Outage struct {
-	since, reported time.Time
+	since, reported time.Time // when it began, and when Add last returned a report
 	last            error
 }
 
@@ -43,13 +44,14 @@ type Failure struct {
 	Served time.Time
 }
 
-// Failure returns an error of c as one.
+// Failure returns the Failure for an error that a request to c has returned.
 func (c *Cluster) Failure(err error) Failure {
 	return Failure{Side: c.Name, Err: err, Served: time.Unix(0, c.served.Load())}
 }
 
-// Add returns a failure as err, unless it is temporary and the outage is within the timeout. Zero is no timeout.
-// Every few seconds, it returns a tolerated failure as the report.
+// Add records a failure. It returns err if the caller must give up: the failure is permanent, or the outage has lasted
+// for longer than timeout. Zero is no timeout. Otherwise it returns the failure as report every few seconds, for the
+// caller to show to the user.
 func (o *Outage) Add(now time.Time, f Failure, timeout time.Duration) (report, err error) {
 	if !IsTemporary(f.Err) {
 		return nil, ofSide(f.Side, f.Err)
@@ -58,7 +60,8 @@ func (o *Outage) Add(now time.Time, f Failure, timeout time.Duration) (report, e
 		o.since, o.reported = now, now
 	}
 	o.last = ofSide(f.Side, f.Err)
-	// Clones share a quota, so throttling is no outage while any of them gets records.
+	// Clones share a quota, so one can be throttled because another gets records. The outage then counts only from when
+	// the last fetch with records has left the quota's window.
 	if used := f.Served.Add(quotaWindow); errors.Is(f.Err, ErrThrottled) && used.After(o.since) {
 		o.since = used
 	}
@@ -72,7 +75,8 @@ func (o *Outage) Add(now time.Time, f Failure, timeout time.Duration) (report, e
 	return o.last, nil
 }
 
-// TolerateUntilTimeout returns nil if err is temporary and the outage is within the timeout.
+// TolerateUntilTimeout adds err to an outage, and reports it through Waiting if that is due. It returns nil if the
+// caller may try again.
 func (c *Cluster) TolerateUntilTimeout(o *Outage, err error) error {
 	report, err := o.Add(time.Now(), c.Failure(err), c.Timeout)
 	if report != nil && c.Waiting != nil {
@@ -83,9 +87,9 @@ func (c *Cluster) TolerateUntilTimeout(o *Outage, err error) error {
 
 var retries = backoff.Policy{First: 20 * time.Millisecond, Max: time.Second}
 
-// WithRetryLimit returns a view of c whose retries end after a limit, so that one failing partition or group
-// does not hold up the others. The error is then still temporary. The limit never interrupts a
-// request, and does not apply while the whole cluster is unreachable.
+// WithRetryLimit returns a view of c whose retries end after limit, so that one failing partition or group does not
+// hold up the others. The error is then still temporary, and not fatal. The limit never interrupts a request. It does
+// not apply to throttling, or while the whole cluster is unreachable.
 func (c *Cluster) WithRetryLimit(limit time.Duration) *Cluster {
 	view := *c
 	view.limit = limit
@@ -100,7 +104,7 @@ func (c *Cluster) WithRetryLimit(limit time.Duration) *Cluster {
 func (c *Cluster) Retry(ctx context.Context, try func() error) error {
 	var (
 		outage  Outage
-		failing time.Time // since when only this request has failed
+		failing time.Time // since when this request has been failing although the cluster is reachable
 	)
 	for range retries.Attempts(ctx) {
 		err := try()
@@ -110,8 +114,9 @@ func (c *Cluster) Retry(ctx context.Context, try func() error) error {
 		if err := c.TolerateUntilTimeout(&outage, err); err != nil {
 			return err
 		}
-		// The client forgets a controller or a coordinator when a dial fails, but not when the address of a
-		// broker that has left still accepts connections, as a proxy does. This does not wait.
+		// The client forgets a controller or a coordinator when a dial fails. It does not if the address of a broker
+		// that has left still accepts connections, as a proxy does. So refresh its metadata, which happens in the
+		// background.
 		c.Client.ForceMetadataRefresh()
 		switch {
 		case c.limit == 0 || errors.Is(err, ErrThrottled):
@@ -131,8 +136,8 @@ func (c *Cluster) reachable(ctx context.Context) bool {
 	return err == nil
 }
 
-// RetryBrokers is Retry for requests to particular brokers. The first attempt gets ids. Each later one gets
-// the brokers that the cluster lists by then, at least one, because a broker may have left for good.
+// RetryBrokers is Retry for requests to particular brokers. The first attempt gets ids. A broker may have left for
+// good, so each later attempt gets the brokers that the cluster lists by then, of which there is at least one.
 func (c *Cluster) RetryBrokers(ctx context.Context, ids []int32, try func(ids []int32) error) error {
 	first := true
 	return c.Retry(ctx, func() error {

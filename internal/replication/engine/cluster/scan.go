@@ -12,13 +12,13 @@ const (
 	sampleBytes = 64 << 10
 )
 
-// Scan calls visit for the records from an offset to end, exclusive, until it returns false.
-// It skips offsets that were deleted, and retries.
+// Scan calls visit for each record from an offset up to end, exclusive, until visit returns false. It skips offsets
+// that were deleted, and retries.
 func (c *Cluster) Scan(ctx context.Context, from Read, end int64, isolation Isolation, visit func(*Record) bool) error {
 	return c.scan(ctx, from, end, isolation, scanBytes, visit)
 }
 
-// requestCost is the number of bytes that RateLimited counts for a request itself.
+// requestCost is the number of bytes that RateLimited charges for each fetch, beside its records.
 const requestCost = 16 << 10
 
 // RateLimited returns a view of c whose scans read at most so many bytes per second.
@@ -28,8 +28,11 @@ func (c *Cluster) RateLimited(bytesPerSecond int64) *Cluster {
 	return &view
 }
 
-// ScanCommitted is Scan for the committed records up to a log's end, even behind a transaction that is open.
-// A broker withholds those, so it finds the outcome of each later transaction itself.
+// ScanCommitted is Scan for all committed records below end, even those behind a transaction that is still open. log
+// has the partition's bounds.
+//
+// A Committed fetch stops at the last stable offset. So ScanCommitted reads the rest twice as Uncommitted: once to find
+// the marker of each transaction, and once to visit the records that are committed or not transactional.
 func (c *Cluster) ScanCommitted(ctx context.Context, from Read, end int64, log Bounds, visit func(*Record) bool) error {
 	more := true
 	err := c.Scan(ctx, from, min(end, log.LastStable), Committed, func(r *Record) bool {
@@ -40,7 +43,8 @@ func (c *Cluster) ScanCommitted(ctx context.Context, from Read, end int64, log B
 	if err != nil || !more || from.Offset >= end {
 		return err
 	}
-	committed, open := map[int64]bool{}, map[int64][]int64{} // base offsets; the latter by producer
+	// committed has the base offsets of the committed batches, and open those without a marker so far, by producer.
+	committed, open := map[int64]bool{}, map[int64][]int64{}
 	outcomes := Read{Ref: from.Ref, Offset: from.Offset, Hide: func(b record.Batch) bool {
 		if m, ends := b.Marker(); ends {
 			for _, base := range open[b.ProducerID] {

@@ -12,7 +12,8 @@ import (
 	"github.com/iggykafka/gateway/internal/util/backoff"
 )
 
-// ErrStalled is about a fetch that does not lead beyond its offset. It never counts as the end of a log.
+// ErrStalled says that a fetch has made no progress, although the range goes on. That is never taken for the end of a
+// log.
 var ErrStalled = fmt.Errorf("a fetch returns nothing, although the log goes on: %w", ErrAgain)
 
 // scanner reads ranges of one or more partitions, and holds one fetch's records at a time.
@@ -28,7 +29,7 @@ type scanner struct {
 	firstBytes, responseBytes int32
 }
 
-// cursor is the rest of a Range.
+// cursor is the part of a Range that is left to read. Its From advances.
 type cursor struct {
 	Range
 	declined bool  // Visit has returned false
@@ -103,7 +104,7 @@ func (s scanner) advanceAll(ctx context.Context, open []*cursor) error {
 	return err
 }
 
-// firstThatFit returns as many of the first cursors as can fill their limits in one response.
+// firstThatFit returns the longest prefix of cursors whose limits add up to no more than one response.
 func (s scanner) firstThatFit(cursors []*cursor) []*cursor {
 	room := s.responseBytes
 	for i, c := range cursors {

@@ -7,19 +7,22 @@ import (
 	"github.com/iggykafka/gateway/internal/health/problem"
 )
 
-// StartReport is what a partition's leader says of the records before its log start offset.
+// StartReport says why a partition's log starts where it does, according to its leader: the earlier records were either
+// deleted on purpose, or lost.
 type StartReport struct {
-	// TracksLosses is false if the leader keeps no list of problems, as Kafka does not.
+	// TracksLosses is false if the leader keeps no list of its partitions' problems. A gateway keeps one, and Kafka
+	// does not.
 	TracksLosses bool
-	// Lost says that it has lost some of them, rather than deleted them.
+	// Lost says that the leader has lost some of the earlier records.
 	Lost bool
-	// Err is why it cannot tell.
+	// Err is why it is unknown whether the leader has.
 	Err error
 }
 
 var errUnaudited = fmt.Errorf("it has yet to check them: %w", ErrAgain)
 
-// ReportStarts asks the leaders of partitions for their problems, once each.
+// ReportStarts returns a report for each partition, in the same order. It asks each leader once for its list of
+// problems.
 func (c *Cluster) ReportStarts(ctx context.Context, refs []Ref) []StartReport {
 	reports := make([]StartReport, len(refs))
 	for leader, indexes := range c.route(ctx, refs, func(i int, err error) { reports[i].Err = err }) {

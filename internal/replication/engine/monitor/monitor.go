@@ -1,7 +1,7 @@
 // Package monitor presents the verdict of a run as metrics and a readiness probe.
 //
-// It decides nothing. It ages the last verdict by the clock, so a run that hangs, or that waits for
-// a side, becomes unhealthy without doing anything.
+// It decides nothing. It measures the lag from the times in the last verdict to the present. So a run that hangs, or
+// that waits for a side, becomes unhealthy even though it publishes no new verdict.
 package monitor
 
 import (
@@ -18,7 +18,7 @@ import (
 	"github.com/iggykafka/gateway/internal/replication/engine/assess"
 )
 
-// Progress may be read while a run changes it.
+// Progress holds a run's counters and its latest verdict. It may be read while the run changes it.
 type Progress struct {
 	// Records and Bytes count what this run has copied.
 	Records, Bytes atomic.Int64

@@ -1,4 +1,8 @@
-// Package pair is the source, the target and the state of a migration, and the scope of an operation.
+// Package pair holds what every operation of a migration works with: the clients of the source and the target, and the
+// state. A [Scope] says which topics and groups the operation covers.
+//
+// An operation is a run, which copies, or a command such as status. The mode says whether the records keep their
+// offsets.
 //
 // These invariants hold:
 //
@@ -34,26 +38,28 @@ type Options struct {
 	StateTopic string
 	// Offsets is the mode. If it is empty, a new migration is Translated, and any other keeps its mode.
 	Offsets Offsets
-	// Selection chooses the topics and groups. If it is empty, Plan and Run take all, and the
-	// other operations take those of earlier runs.
+	// Selection chooses the topics and groups. If it is empty, plan and run take all, and the other operations take
+	// those of earlier runs.
 	Selection Selection
-	// CheckpointTopics are patterns of the topics that hold an application's checkpoints, beside those of Kafka
-	// Connect. A run that follows with the same offsets holds them back as it does commits.
+	// CheckpointTopics are patterns of the topics in which an application stores how far it has come, beside those of
+	// Kafka Connect. A replica holds their records back, as it does commits, until the records that they refer to are
+	// copied.
 	CheckpointTopics []string
 	// SkipACLs and SkipQuotas leave those out.
 	SkipACLs, SkipQuotas bool
 	// AcceptedKinds names the problems that do not keep a topic from being finished.
 	AcceptedKinds []string
-	// TargetUser is the migration's user on the target: empty without authentication, and * if only the target knows it.
+	// TargetUser is the migration's user on the target. It is empty without authentication, and * if only the target
+	// knows the name.
 	TargetUser string
-	// ReplicationFactor is that of new topics. Zero is the target's default.
+	// ReplicationFactor is the replication factor of new topics. Zero is the target's default.
 	ReplicationFactor int16
 	// Timeout is how long temporary errors are retried. Zero is no limit.
 	Timeout time.Duration
-	// Waiting, unless nil, gets temporary errors that last. It may be called concurrently.
+	// OnLastingError, unless nil, gets temporary errors that last. It may be called concurrently.
 	OnLastingError func(error)
-	// Replica, unless nil, says that the run is inside its target. It then follows removals too, and
-	// copies users, topic defaults and group configs. Any other run only adds.
+	// Gateway, unless nil, says that the run is a replica inside its target. It then repeats the source's removals too,
+	// and copies users, topic defaults and group configs. Any other run only adds.
 	Gateway *Gateway
 }
 
@@ -62,7 +68,8 @@ func (o Options) InGateway() bool { return o.Gateway != nil }
 
 // Gateway is what a run knows of the gateway that it runs in.
 type Gateway struct {
-	// Users is the gateway's store, or nil. No Kafka API takes a credential without its salted password.
+	// Users is the gateway's store of SCRAM credentials, or nil. A replica writes to it directly, because Kafka's API
+	// needs the salted password, which the source does not have.
 	Users security.ScramCredentials
 	// SuperUsers and AllowIfNoACL are those of the section "authorization".
 	SuperUsers   []string
@@ -82,12 +89,12 @@ type Pair struct {
 	clones []*cluster.Cluster
 }
 
-// New returns a Pair that connects as the clients do.
+// New returns a Pair with its own connections, and the options of the given clients. source may be nil.
 func New(source, target *kgo.Client, o Options) (p *Pair, err error) {
 	o.StateTopic, o.ReplicationFactor = cmp.Or(o.StateTopic, DefaultStateTopic), cmp.Or(o.ReplicationFactor, -1)
 	p = &Pair{Options: o}
 	side := cluster.Options{Name: "target", Timeout: o.Timeout, Waiting: o.OnLastingError}
-	if o.InGateway() { // `migrate verify` holds a record of each side at once
+	if o.InGateway() { // a command gets no limit, because `migrate verify` holds a record of each side at once
 		side.HugeRecords = cluster.NewHugeRecords()
 	}
 	p.Target, err = cluster.New(target, side, cluster.ImportOptions()...)
@@ -224,8 +231,9 @@ func (p *Pair) StoredTopic(target cluster.Topic) *state.Topic {
 	return nil
 }
 
-// sameCluster also compares topic IDs, because a new cluster may have been given the old one's ID. A restored backup
-// even shares topics with its original, so only the selected ones count, unless no topic at all tells the two apart.
+// sameCluster reports whether the two sides are one cluster. Equal cluster IDs do not prove that, because a new cluster
+// may have been given the old one's ID. So they must also share a selected topic, with the same topic ID, or have
+// exactly the same topics. Unselected topics do not suffice, because a restored backup shares those with its original.
 func sameCluster(a, b cluster.Metadata, scope Scope) bool {
 	if a.ID != b.ID {
 		return false
@@ -270,12 +278,14 @@ func (p *Pair) Offsets() Offsets {
 // SameOffsets reports whether the records keep their offsets.
 func (p *Pair) SameOffsets() bool { return p.Offsets() == Same }
 
-// MirrorSource is the mirror.source of a topic's copy. With the topic ID, no import can mix two topics of one name.
+// MirrorSource returns the value of the config mirror.source for a topic's mirror. It includes the topic ID, so that
+// the records of a recreated topic cannot be imported into the old topic's mirror.
 func MirrorSource(clusterID string, t cluster.Topic) string {
 	return fmt.Sprintf("%s/%s/%x", clusterID, t.Name, t.ID)
 }
 
-// RecordPromotion adds to the state where the copy of a promoted topic ends. Producers may have written beyond that.
+// RecordPromotion adds to the state that a topic is promoted, and where its copied records end. Producers may have
+// written beyond that.
 func (p *Pair) RecordPromotion(ctx context.Context, topic string, ends map[cluster.Partition]int64) error {
 	var entries []state.Entry
 	for name, end := range ends {
@@ -289,7 +299,8 @@ func (p *Pair) RecordPromotion(ctx context.Context, topic string, ends map[clust
 // HasUnfinishedTopics reports whether a topic that a cluster may have is still being copied.
 func (p *Pair) HasUnfinishedTopics(on cluster.Metadata) bool { return len(p.UnfinishedTopics(on)) > 0 }
 
-// UnfinishedTopics returns the names of such topics, in order.
+// UnfinishedTopics returns the sorted names of the copies that are not fully finished, and that a cluster may still
+// have.
 func (p *Pair) UnfinishedTopics(on cluster.Metadata) (names []string) {
 	for name, t := range p.State().Topics {
 		if on.MayHave(name) && !t.FullyFinished {
@@ -300,7 +311,8 @@ func (p *Pair) UnfinishedTopics(on cluster.Metadata) (names []string) {
 	return names
 }
 
-// Mirrors returns the target's unfinished topics, divided by whether a run has seen them deleted on the source.
+// Mirrors returns the target's unfinished topics. deleted are those that a run has seen deleted on the source, and live
+// the others.
 func (p *Pair) Mirrors(target cluster.Metadata) (live, deleted []string) {
 	for _, name := range p.UnfinishedTopics(target) {
 		if slices.Contains(p.State().SourceSummary.DeletedTopics, name) {
@@ -312,17 +324,19 @@ func (p *Pair) Mirrors(target cluster.Metadata) (live, deleted []string) {
 	return live, deleted
 }
 
-// NothingToFollow reports whether no live mirror is left, other than because of a drill.
+// NothingToFollow reports whether no mirror of an existing source topic is left. It is false if the last promotion was
+// a drill, after which a replica goes on.
 func (p *Pair) NothingToFollow(target cluster.Metadata) bool {
 	live, _ := p.Mirrors(target)
 	return len(live) == 0 && p.State().Notes[state.DrillNote] == ""
 }
 
-// AllPromoted reports whether finish or promote came last, and has left nothing to follow.
+// AllPromoted reports whether the latest claim is that of finish or promote, and that command has left nothing to
+// follow.
 //
-// Such a command may have been interrupted before it stored the end of the replica, and earlier releases store none.
-// That no mirror is left then proves nothing, because an operator deletes a mirror to have it copied again. So the
-// state must show that the topics were promoted.
+// Such a command may have been interrupted before it stored the end of the replica, and earlier releases never store
+// it. Without that entry, it is not enough that no mirror is left, because an operator also deletes a mirror to have it
+// copied again. So the state must show that the topics were promoted.
 func (p *Pair) AllPromoted(target cluster.Metadata) bool {
 	s := p.State()
 	if !s.Claim.SameOffsets || !s.Claim.ByFinishOrPromote || !p.NothingToFollow(target) {

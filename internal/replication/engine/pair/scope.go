@@ -11,24 +11,26 @@ import (
 	"github.com/iggykafka/gateway/internal/replication/engine/state"
 )
 
-// Selection holds patterns, in which * stands for any characters. No include pattern includes all.
+// Selection holds patterns, in which * stands for any characters. Without a pattern to include, everything is included.
 type Selection = state.Selection
 
 // Scope decides which topics and groups an operation covers.
 type Scope struct {
 	Selection
 	stateTopic string
-	same       bool
+	same       bool // the migration keeps the same offsets
 	// earlier are topics of earlier runs, which are covered whatever the patterns say.
 	earlier map[string]*state.Topic
 }
 
-// ScopeOfOptions is what the options select. It depends on the mode, so the state must have been read.
+// ScopeOfOptions returns what the options select. That depends on the mode, so the state must have been read.
 func (p *Pair) ScopeOfOptions() Scope {
 	return Scope{Selection: p.Options.Selection, stateTopic: p.Options.StateTopic, same: p.SameOffsets()}
 }
 
-// RunsScope is what the options select, or else what the runs have selected. Exclusions alone narrow that.
+// RunsScope returns the scope of a command that follows up on earlier runs. If the options have no topic patterns, it
+// covers all copied topics and what the last run has selected, without those that the options exclude. If they have no
+// group patterns, it likewise takes the last run's.
 func (p *Pair) RunsScope() Scope {
 	s, last := p.ScopeOfOptions(), p.State().Claim.Selection
 	if len(s.TopicPatterns) == 0 {
@@ -51,14 +53,15 @@ var brokerTopics = []string{
 	"__amazon_msk_canary*", "__redpanda.*", DefaultStateTopic,
 }
 
-// system reports whether a topic is covered only if a pattern with SystemPrefix names it. A copy with the same
-// offsets may be a replica, which must have every topic of an application, whatever its name.
+// system reports whether a topic is left out unless a pattern with SystemPrefix selects it. With translated offsets,
+// that applies to every topic with that prefix. With the same offsets, it applies only to brokerTopics, because the
+// copy may be a replica, which must have every topic of an application, whatever its name.
 func (s Scope) system(name string) bool {
 	return strings.HasPrefix(name, SystemPrefix) && (!s.same || Selected(brokerTopics, nil, name))
 }
 
-// Exclusions lists, in order, what a copy of a source lacks on purpose, other than the internal topics that every
-// cluster has.
+// Exclusions describes what is not copied on purpose, such as "the topic logs" or "the ACLs". It omits the internal
+// topics that every cluster has.
 func (s Scope) Exclusions(source cluster.Metadata, o Options) (items []string) {
 	for name, t := range source.Topics {
 		if !s.CoversTopic(t) && !t.Internal && name != s.stateTopic && name != DefaultStateTopic {
@@ -105,7 +108,7 @@ func (s Scope) CoversTopicName(topic string) bool {
 	return Selected(s.TopicPatterns, s.ExcludeTopics, topic) || s.earlier[topic] != nil
 }
 
-// Omits reports whether a topic would be covered without a selection, and is not.
+// Omits reports whether the operator's selection leaves out a topic that would otherwise be covered.
 func (s Scope) Omits(t cluster.Topic) bool {
 	return !s.CoversTopic(t) && Scope{stateTopic: s.stateTopic, same: s.same}.CoversTopic(t)
 }
@@ -150,7 +153,7 @@ func (p *Pair) RequireTopics(source cluster.Metadata) error {
 	return nil
 }
 
-// ErrNoTopics keeps status and verify from approving of nothing.
+// ErrNoTopics keeps status and verify from reporting success when they have checked no topic.
 var ErrNoTopics = errors.New("no topic of the source is selected; a topic without the permission DESCRIBE is invisible")
 
 // UnmatchedPatterns returns the patterns that match none of the names.

@@ -11,13 +11,13 @@ import (
 )
 
 const (
-	// samples is the number of equal parts of a topic whose first records are measured.
+	// samples is the number of equal parts into which a topic is divided. The first records of each part are measured.
 	samples = 16
 	// sampleBytes limits a sample, before compression.
 	sampleBytes = 128 << 10
 )
 
-// estimate finds the bytes that the rest of a topic will take on the target. The source's size says
+// estimate predicts the bytes that the uncopied records of a topic will take on the target. The source's size says
 // little about that, because Iggy's record format does not compress.
 type estimate struct {
 	planned *PlannedTopic
@@ -25,7 +25,8 @@ type estimate struct {
 	err     error // of the sample that could not be read
 }
 
-// newEstimate spreads the samples over the offsets that are left to copy.
+// newEstimate spreads the samples evenly over the offsets that are left to copy, as if the partitions were one log.
+// With 1600 offsets left, a sample begins every 100.
 func newEstimate(t *observe.Topic, planned *PlannedTopic) *estimate {
 	e := &estimate{planned: planned}
 	part := max(1, (t.Lag()+samples-1)/samples)
@@ -45,7 +46,8 @@ func newEstimate(t *observe.Topic, planned *PlannedTopic) *estimate {
 	return e
 }
 
-// bytes returns the result, once the samples have been read.
+// bytes returns the estimate, once the samples have been read: their weighted average size per offset, times the
+// offsets that are left.
 func (e *estimate) bytes() int64 {
 	var bytes, measured float64
 	for _, s := range e.samples {
@@ -57,7 +59,8 @@ func (e *estimate) bytes() int64 {
 	return int64(bytes / max(1, measured) * float64(e.planned.Offsets))
 }
 
-// readSamples reads the samples of several topics at once: the first of each, then the second, and so on. Its error is fatal.
+// readSamples reads the samples of several topics in shared fetches: the first of each topic, then the second, and so
+// on. It returns only a fatal error.
 func readSamples(ctx context.Context, source *cluster.Cluster, estimates []*estimate) error {
 	left := slices.Clone(estimates)
 	for round := 0; len(left) > 0; round++ {
@@ -81,7 +84,7 @@ func readSamples(ctx context.Context, source *cluster.Cluster, estimates []*esti
 // sample measures the first records of one part of a topic.
 type sample struct {
 	from     cluster.Read
-	end      int64   // it is lowered to the first record that does not fit
+	end      int64   // the offset after the sample; add lowers it to the first record that does not fit
 	weight   float64 // the number of offsets in the part
 	byRecord bool    // the target stores each record as an Iggy message
 
@@ -90,6 +93,7 @@ type sample struct {
 	size  int // on the target
 }
 
+// add takes the next record, unless the sample is full.
 func (s *sample) add(r *cluster.Record) (more bool) {
 	switch {
 	case s.count == 0:

@@ -15,6 +15,8 @@ import (
 	"github.com/iggykafka/gateway/internal/replication/engine/observe"
 )
 
+// This file predicts which permissions a run would lack, mostly from the authorized operations that brokers report.
+
 // operations is a set of authorized operations (KIP-430).
 type operations int32
 
@@ -31,7 +33,7 @@ func (o operations) lacks(needed ...kmsg.ACLOperation) (names []string) {
 	return names
 }
 
-// topicOperations returns what the migration may do with topics, which need not exist.
+// topicOperations returns the operations that the client may perform on each topic. The topics need not exist.
 func topicOperations(ctx context.Context, c *cluster.Cluster, names []string) (map[string]operations, error) {
 	all := map[string]operations{}
 	for chunk := range slices.Chunk(names, cluster.NamesPerRequest) {
@@ -81,7 +83,7 @@ func (p *planner) topicPermissions(ctx context.Context, _ *Plan) error {
 		missing := allowed.lacks(kmsg.ACLOperationRead, kmsg.ACLOperationWrite)
 		if name != p.Options.StateTopic {
 			needed := []kmsg.ACLOperation{kmsg.ACLOperationRead, kmsg.ACLOperationDescribeConfigs}
-			if p.snapshot.SourceMetadata.Unknown[name] != nil { // the source then tells nothing of the others
+			if p.snapshot.SourceMetadata.Unknown[name] != nil { // without DESCRIBE, the source reveals no other permission
 				needed = []kmsg.ACLOperation{kmsg.ACLOperationDescribe}
 			}
 			p.reportMissing(name, p.Source, onSource[name].lacks(needed...))
@@ -130,8 +132,9 @@ func (p *planner) reportMissing(subject string, side *cluster.Cluster, missing [
 	}
 }
 
-// groupPermissions checks for READ on the target's group. That may not exist yet, so only a request
-// that needs READ tells: a heartbeat of no member, which changes nothing.
+// groupPermissions checks that the client has READ on the target's group. The group may not exist yet, so the only way
+// to find out is a request that needs READ. It sends a heartbeat for a member that does not exist, which changes
+// nothing.
 func (p *planner) groupPermissions(ctx context.Context, g *observe.Group) error {
 	req := kmsg.NewPtrHeartbeatRequest()
 	req.Group, req.MemberID = g.Name, "kafka-gateway-migrate-plan"
@@ -142,7 +145,7 @@ func (p *planner) groupPermissions(ctx context.Context, g *observe.Group) error 
 	return ctx.Err()
 }
 
-// clusterPermissions reports the permissions on the clusters whose lack no other check reveals.
+// clusterPermissions reports the missing permissions on the two clusters that no other check reveals.
 func (p *planner) clusterPermissions(ctx context.Context, plan *Plan) error {
 	allowed := func(c *cluster.Cluster) operations {
 		req := kmsg.NewPtrDescribeClusterRequest()

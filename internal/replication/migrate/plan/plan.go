@@ -1,7 +1,7 @@
 // Package plan predicts what a run would copy, what it would take, and what would not fit.
 //
-// A plan changes neither side: it only validates topics, configs, quotas and imports. Its findings are those of
-// the verdict on the present copy, and its predictions.
+// A plan changes neither side: it only asks the target to validate topics, configs, quotas and imports. Its findings
+// are the problems that package assess finds in the present copy, and the problems that the plan predicts.
 package plan
 
 import (
@@ -61,7 +61,7 @@ type PlannedGroup struct {
 	Lag int64 `json:"lag"`
 }
 
-// planner adds up a Plan.
+// planner is one call of Make. Each of its steps adds to the Plan, or to findings.
 type planner struct {
 	*pair.Pair
 	observer *observe.Observer
@@ -74,8 +74,8 @@ type planner struct {
 	findings assess.Findings
 }
 
-// Make returns the plan. It reads the records of topics that admit larger ones than the target
-// does, and with scanAll those of all topics.
+// Make returns the plan. To find oversized records, it reads the topics whose max.message.bytes exceeds what the target
+// accepts. With scanAll, it reads all topics.
 func Make(ctx context.Context, sides *pair.Pair, scanAll bool) (plan *Plan, err error) {
 	p := planner{Pair: sides, observer: observe.New(sides, observe.CommandRetries), scanAll: scanAll, denied: map[string]bool{}}
 	if _, err := p.ReadTarget(ctx); err != nil {
@@ -105,6 +105,7 @@ func Make(ctx context.Context, sides *pair.Pair, scanAll bool) (plan *Plan, err 
 	return plan, nil
 }
 
+// topics plans each topic, and warns of what concerns them all, such as too little disk space.
 func (p *planner) topics(ctx context.Context, plan *Plan) error {
 	sizes := p.Source.Storage(ctx, nil)
 	for i, t := range p.snapshot.Topics {
@@ -190,8 +191,8 @@ var formatNotes = map[string]string{
 		"does not see Kafka's offsets, and cannot write; --offsets translated can use iggy.format=record; retention.ms counts from the time of the copy",
 }
 
-// formatOf returns the iggy.format that a topic has or gets on the target, or "" unless that is on Iggy.
-// It is never the source's: a migration is the way to change it.
+// formatOf returns the iggy.format that a topic has or gets on the target, or "" if the target is not on Iggy. The
+// source's format is never copied, because a migration is the way to change a topic's format.
 func (p *planner) formatOf(ctx context.Context, t *observe.Topic) (string, error) {
 	switch {
 	case !p.profile.Iggy:
@@ -205,6 +206,8 @@ func (p *planner) formatOf(ctx context.Context, t *observe.Topic) (string, error
 	return topicconfig.FormatOf(described.Effective), err
 }
 
+// check completes the plan of a topic, and warns of what would differ on the target. Its error says why the topic
+// cannot be copied.
 func (p *planner) check(ctx context.Context, t *observe.Topic, planned *PlannedTopic) error {
 	if planned.Action == "blocked" {
 		return nil
@@ -241,6 +244,7 @@ func (p *planner) check(ctx context.Context, t *observe.Topic, planned *PlannedT
 	return nil
 }
 
+// takesEffect is false for a topic config that the target is known to store without acting on it.
 func (p *planner) takesEffect(config string) bool {
 	definition, known := p.catalog.Lookup(config)
 	return !p.profile.Gateway || !known || definition.Effective
@@ -249,6 +253,7 @@ func (p *planner) takesEffect(config string) bool {
 // iggyRecordLimit is the largest payload of an Iggy message.
 const iggyRecordLimit = 64_000_000
 
+// recordLimit returns the size of the largest record that the target can store.
 func (p *planner) recordLimit() int {
 	limit := p.profile.RequestLimit - act.RequestOverhead
 	if p.profile.Iggy {
@@ -285,6 +290,7 @@ func (p *planner) scan(ctx context.Context, t *observe.Topic, byRecord bool) err
 	return nil
 }
 
+// applications adds advice for applications that need special care, such as Kafka Connect and Kafka Streams.
 func (p *planner) applications(context.Context, *Plan) error {
 	for _, name := range p.snapshot.ConnectTopics {
 		p.findings.Add(assess.Warning, name, "%s", assess.ConnectAdvice(p.snapshot))
@@ -295,6 +301,7 @@ func (p *planner) applications(context.Context, *Plan) error {
 	return nil
 }
 
+// groups plans each group whose offsets can be read.
 func (p *planner) groups(ctx context.Context, plan *Plan) error {
 	for _, g := range p.snapshot.Groups {
 		if !g.Known() {
@@ -328,6 +335,7 @@ func (p *planner) groups(ctx context.Context, plan *Plan) error {
 	return nil
 }
 
+// access counts the ACLs and quotas that the target lacks, and reports those that cannot be copied.
 func (p *planner) access(ctx context.Context, plan *Plan) error {
 	acls, err := p.observer.CompareACLs(ctx, p.snapshot.Scope)
 	if err != nil {

@@ -19,8 +19,8 @@ import (
 	"github.com/iggykafka/gateway/internal/replication/engine/provision"
 )
 
-// This file predicts which of a run's changes of topics and groups the target will refuse. Where Kafka can
-// validate a request, it sends the run's own.
+// This file predicts which of a run's changes of topics and groups the target will refuse. Where Kafka can validate a
+// request without carrying it out, the plan sends the request that the run would.
 
 // stateRefusal reports a state topic that cannot be created.
 func (p *planner) stateRefusal(ctx context.Context, _ *Plan) error {
@@ -41,7 +41,7 @@ func (p *planner) stateRefusal(ctx context.Context, _ *Plan) error {
 	return nil
 }
 
-// topicRefusal returns why the target would not give a topic its partitions, and the configs for the copy.
+// topicRefusal returns why the target would refuse to give a topic its partitions or the configs for the copy, or nil.
 func (p *planner) topicRefusal(ctx context.Context, t *observe.Topic, configs cluster.Configs) error {
 	partitions := len(t.Partitions)
 	if !t.Target.Present() {
@@ -73,7 +73,7 @@ func (p *planner) groupRefusals(ctx context.Context, _ *Plan) error {
 	if err != nil {
 		return err
 	}
-	limit := int64(-1) // of the most generous broker, because it is not known which one a group gets
+	limit := int64(-1) // the highest of all brokers, because it is unknown which one will coordinate a group
 	for _, b := range brokers {
 		limit = max(limit, b.Effective.Int(metadataLimit))
 	}

@@ -1,4 +1,5 @@
-// Package salvage finds the records of a former source that its replica never got.
+// Package salvage implements migrate save. After a failover to a replica, the former source may come back with records
+// that were never copied. Save finds them, so that the operator can keep them before emptying the source.
 //
 // These invariants hold:
 //
@@ -49,14 +50,14 @@ var ErrIncomplete = errors.New("not everything was saved, so do not empty the so
 type saver struct {
 	observe.Comparer
 	write    Writer
-	tails    map[*observe.Partition]*observe.Tail
+	tails    map[*observe.Partition]*observe.Tail // the results of compareTails
 	findings assess.Findings
 	profile  *provision.Profile // nil until a topic is created
-	records  int64              // of the current topic
-	failed   error              // of write
+	records  int64              // how many records of the current topic were saved
+	failed   error              // the error of write, which ends the operation
 }
 
-// Save passes the records to write. The result is nil if it could not start.
+// Save passes each record that the target never got to write. The result is nil if it could not start.
 func Save(ctx context.Context, p *pair.Pair, write Writer) (*Result, error) {
 	source, _, err := p.Open(ctx)
 	if err = cmp.Or(err, p.RequireStarted(), p.RequireTopics(source)); err != nil {
@@ -95,7 +96,9 @@ func Save(ctx context.Context, p *pair.Pair, write Writer) (*Result, error) {
 	return result, err
 }
 
-// compareTails checks whether the copies end as the source's logs do. It leaves out those for which that proves nothing.
+// compareTails checks whether the source still has the last records of each copy. If so, only the records after them
+// have to be saved. It leaves out a partition for which a match would prove nothing: one with an open transaction among
+// the copied offsets, or one in which a run has found different records.
 func (s *saver) compareTails(ctx context.Context, snapshot *observe.Snapshot) error {
 	s.tails = map[*observe.Partition]*observe.Tail{}
 	var inOrder []*observe.Tail
@@ -115,9 +118,10 @@ func (s *saver) compareTails(ctx context.Context, snapshot *observe.Snapshot) er
 	return s.CompareAllLastRecords(ctx, inOrder)
 }
 
+// isListed reports whether a partition's offsets are known on both sides.
 func isListed(p *observe.Partition) bool { return p.SourceBounds.Present() && p.TargetBounds.Known() }
 
-// topic returns only an error that ends the operation.
+// topic saves the records of one topic. It returns only an error that ends the operation.
 func (s *saver) topic(ctx context.Context, t *observe.Topic) error {
 	s.records = 0
 	if !t.KnownOnBothSides() {
@@ -135,6 +139,8 @@ func (s *saver) topic(ctx context.Context, t *observe.Topic) error {
 	return nil
 }
 
+// partition saves the records after the end of the copy. Unless the copy is known to match the source's log, it first
+// saves the earlier records that the target lacks.
 func (s *saver) partition(ctx context.Context, p *observe.Partition) error {
 	if !isListed(p) {
 		return fmt.Errorf("its offsets cannot be listed: %w", cmp.Or(p.SourceBounds.Err, p.TargetBounds.Err, cluster.ErrNoTopic))
@@ -168,7 +174,8 @@ func (s *saver) partition(ctx context.Context, p *observe.Partition) error {
 	return s.Source.ScanCommitted(ctx, cluster.Read{Ref: p.SourceRef(), Offset: from}, bounds.End, bounds, save)
 }
 
-// detail returns the Detail of the topic that was just saved. It either warns against appending the records, or prepares for that.
+// detail returns the Detail of the topic that was just saved. It either warns against appending the saved records on
+// the target, or prepares the target for that.
 func (s *saver) detail(ctx context.Context, p *pair.Pair, snapshot *observe.Snapshot, t *observe.Topic) string {
 	const overwrites = "its records would replace newer values on the target, and bring back deleted keys; repeat only the changes that still apply"
 	switch {
@@ -184,8 +191,9 @@ func (s *saver) detail(ctx context.Context, p *pair.Pair, snapshot *observe.Snap
 	return "do not append this file if the topic is compacted, which is unknown: " + overwrites
 }
 
-// makeAppendable creates a topic with saved records that a promoted target lacks, because its partitions and configs
-// are lost with the source. It adds no partitions, which would move the keys of running producers. It returns a Topic's Detail.
+// makeAppendable prepares the target for a topic's saved records, and returns the Topic's Detail. If a promoted target
+// lacks the topic, it creates it, because the partition count and the configs would be lost with the source. It adds no
+// partitions to an existing topic, because running producers would then map their keys to other partitions.
 func (s *saver) makeAppendable(ctx context.Context, p *pair.Pair, snapshot *observe.Snapshot, t *observe.Topic) string {
 	partitions := len(t.Partitions)
 	switch {

@@ -9,14 +9,18 @@ import (
 	"github.com/iggykafka/gateway/internal/replication/engine/cluster"
 )
 
+// This file compares a mirror with its source. Both have the same offsets, so it walks the two logs side by side. A
+// record that only one side has is a difference, unless retention or compaction explains that.
+
 // maxMissingKeys bounds the memory with which a compacted mirror is checked for lost keys.
 const maxMissingKeys = 1 << 20
 
-// runMirror is run for a partition with the same offsets on both sides.
+// runMirror compares a partition that has the same offsets on both sides.
 func (c *comparison) runMirror(ctx context.Context) error {
 	defer c.source.open(ctx, cluster.Committed)()
 	defer c.target.open(ctx, cluster.Uncommitted)()
-	// missing has the offsets of the records that the target lacks, by key, until a later record replaces them.
+	// missing has the offsets of the records that compaction may have removed from the target, by the hash of their
+	// key. That explanation holds only if the source has a later record with the same key, which removes the entry.
 	missing := map[xxh3.Uint128]int64{}
 	for (c.source.Record != nil || c.target.Record != nil) && c.source.err == nil && c.target.err == nil {
 		if c.compared.Add(1); c.source.Record == nil || c.target.before(c.source.Offset) {
@@ -63,6 +67,7 @@ func (c *comparison) runMirror(ctx context.Context) error {
 	return nil
 }
 
+// onlyOnTarget counts the target's record, at whose offset the source has none.
 func (c *comparison) onlyOnTarget(ctx context.Context) {
 	switch offset := c.target.Offset; {
 	case offset >= c.state.TargetEnd:

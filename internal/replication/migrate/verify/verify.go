@@ -36,7 +36,8 @@ type VerifiedTopic struct {
 	Equal int64 `json:"equal"`
 	// Removed records were copied, and retention or compaction has since removed them on the source.
 	Removed int64 `json:"removed"`
-	// SourceOnly records are still on the source, but the target has removed their copies since finish, or compacted a mirror.
+	// SourceOnly records are still on the source, but the target has removed their copies: by retention or compaction
+	// since finish, or by the compaction of a mirror.
 	SourceOnly int64 `json:"source_only"`
 	// Newer records were written to the target after the topic was finished.
 	Newer int64 `json:"newer"`
@@ -48,6 +49,7 @@ type VerifiedTopic struct {
 
 const maxExamples = 5
 
+// differ counts a difference, and keeps the description of the first few.
 func (v *VerifiedTopic) differ(format string, args ...any) {
 	v.Different++
 	if len(v.Examples) < maxExamples {
@@ -58,8 +60,8 @@ func (v *VerifiedTopic) differ(format string, args ...any) {
 // ErrDifferent says that Verify has found a difference.
 var ErrDifferent = errors.New("the target differs from the source")
 
-// Verify compares the source's committed records with the target's, one by one at the same offsets or
-// along the offset map, and counts them in compared.
+// Verify compares the source's committed records with the target's, one by one. It pairs them by their offsets, or
+// through the offset map if offsets are translated. It counts them in compared as it goes, for a progress display.
 func Verify(ctx context.Context, p *pair.Pair, compared *atomic.Int64) (*Verification, error) {
 	source, _, err := p.Open(ctx)
 	if err = cmp.Or(err, p.RequireStarted(), p.RequireTopics(source)); err != nil {
@@ -92,6 +94,7 @@ func Verify(ctx context.Context, p *pair.Pair, compared *atomic.Int64) (*Verific
 	return result, nil
 }
 
+// verifyTopic compares the partitions of one topic. The verdict's serious problems count as differences too.
 func verifyTopic(ctx context.Context, sides *pair.Pair, t *observe.Topic, verdict assess.Topic, compared *atomic.Int64) (VerifiedTopic, error) {
 	v := VerifiedTopic{Name: t.Name, Examples: []string{}}
 	for _, p := range verdict.Problems {
@@ -122,7 +125,8 @@ func verifyTopic(ctx context.Context, sides *pair.Pair, t *observe.Topic, verdic
 			v.differ("partition %d has not been copied", name.Index)
 			continue
 		}
-		// The snapshot's end of the target can be older than the state.
+		// A run may have copied more between the snapshot's reads of the target and of the state, so read the target's
+		// end again.
 		now, err := sides.Target.Bounds(ctx, []cluster.Partition{name})
 		if err != nil {
 			return v, err
@@ -152,7 +156,8 @@ func verifyTopic(ctx context.Context, sides *pair.Pair, t *observe.Topic, verdic
 	return v, nil
 }
 
-// keys finds the keys that the source has deleted, whose records on the target look like any that compaction has removed there.
+// keys reports the keys that the source has deleted, and that the target still has. The comparison of records cannot
+// find them: such a record looks like any other that the source has compacted away.
 func (c *comparison) keys(ctx context.Context, sides *pair.Pair) error {
 	found, err := observe.Comparer{Source: sides.Source, Target: sides.Target}.CompareKeys(ctx, observe.CopiedRange{
 		Source: c.source.ref, Target: c.target.ref, SourcePosition: min(c.state.SourcePosition, c.source.end), TargetEnd: min(c.state.TargetEnd, c.target.end),
@@ -167,19 +172,19 @@ func (c *comparison) keys(ctx context.Context, sides *pair.Pair) error {
 	return err
 }
 
-// cursor is at one record of a partition, which is nil at the end.
+// cursor reads one side's partition from start to end, one record at a time. Its Record is nil after the last.
 type cursor struct {
 	cluster    *cluster.Cluster
 	ref        cluster.Ref
 	start, end int64
 	// compacts and deletes are the topic's cleanup.policy.
 	compacts, deletes bool
-	// compactedBelow also covers earlier policies.
+	// compactedBelow is the offset below which the side may have compacted, under its present or an earlier policy.
 	compactedBelow int64
 
 	*cluster.Record
 	next  func() (*cluster.Record, bool)
-	fresh bool // start was listed since the cursor last moved
+	fresh bool // start has been read again since the cursor last moved
 	err   error
 }
 
@@ -206,7 +211,8 @@ func (r *cursor) removed(ctx context.Context, offset int64) bool {
 	return r.compacts || offset < r.compactedBelow || r.deleted(ctx, offset)
 }
 
-// deleted reports whether an offset is below the log start offset.
+// deleted reports whether an offset is below the log start offset. Retention goes on during the comparison, so it reads
+// the log start offset again if necessary, at most once for each record.
 func (r *cursor) deleted(ctx context.Context, offset int64) bool {
 	if offset >= r.start && !r.fresh {
 		bounds, err := r.cluster.Bounds(ctx, []cluster.Partition{r.ref.Partition})
@@ -225,10 +231,13 @@ type comparison struct {
 	compared       *atomic.Int64
 }
 
+// note counts a difference in this partition.
 func (c *comparison) note(format string, args ...any) {
 	c.differ("partition %d: "+format, append([]any{c.name.Index}, args...)...)
 }
 
+// run compares a partition with translated offsets. It follows the spans of the offset map, and then judges the records
+// that either side has after the last span.
 func (c *comparison) run(ctx context.Context, log *state.Log) error {
 	defer c.source.open(ctx, cluster.Committed)()
 	defer c.target.open(ctx, cluster.Uncommitted)()
@@ -255,7 +264,7 @@ func (c *comparison) run(ctx context.Context, log *state.Log) error {
 	return cmp.Or(c.source.err, c.target.err)
 }
 
-// unmapped reports the records before two offsets, which no span has covered.
+// unmapped reports the records before a source offset and a target offset as differences, because no span covers them.
 func (c *comparison) unmapped(source, target int64) {
 	for ; c.source.before(source); c.source.advance() {
 		c.note("source offset %d was not copied", c.source.Offset)
@@ -265,6 +274,7 @@ func (c *comparison) unmapped(source, target int64) {
 	}
 }
 
+// span compares the records of one span. It returns false if a read has failed.
 func (c *comparison) span(ctx context.Context, s state.Span) bool {
 	c.unmapped(s.Source, s.Target)
 	for i := range s.Count {
@@ -299,7 +309,8 @@ func (c *comparison) span(ctx context.Context, s state.Span) bool {
 	return true
 }
 
-// mustRemain reports whether the source's record is the last of a compacted target, which keeps that unless it is a tombstone.
+// mustRemain reports whether the copy of the source's current record cannot have been compacted away, because it is the
+// last record of the target's log and is no tombstone. It is false if retention has deleted the copy.
 func (c *comparison) mustRemain(target int64) bool {
 	return c.target.compacts && target == c.target.end-1 && c.source.Value != nil && !(c.target.deletes && target < c.target.start)
 }
