@@ -50,14 +50,20 @@ type finisher struct {
 // The summary is nil if it has changed nothing.
 func Finish(ctx context.Context, p *pair.Pair, o Options) (*act.Summary, error) {
 	source, target, err := p.Open(ctx)
-	if err = cmp.Or(err, p.RequireStarted(), p.RequireTopics(source)); err != nil {
+	err = cmp.Or(err, p.RequireStarted(), p.RequireTopics(source))
+	if err != nil {
 		return nil, err
 	}
 	if o.Wait && !p.SameOffsets() {
 		return nil, errors.New("--wait needs a migration with --offsets same, because only a mirror makes its producers wait")
 	}
-	o.Following, o.Finishing, o.RemovesCommits = false, true, p.State().Claim.ByGateway()
-	f := &finisher{Run: act.New(p, o.Options), pair: p, options: o, previous: p.State().Claim, refusals: map[string]error{}, announced: map[string]assess.Problem{}}
+	previous := p.State().Claim
+	o.Following, o.Finishing = false, true
+	o.RemovesCommits = previous.ByGateway() // as the replica did, from which it takes over
+	f := &finisher{
+		Run: act.New(p, o.Options), pair: p, options: o, previous: previous,
+		refusals: map[string]error{}, announced: map[string]assess.Problem{},
+	}
 	if f.previous.ByGateway() {
 		if err := cmp.Or(awaitSettings(ctx, p, &f.Findings), p.StateLog.Refresh(ctx)); err != nil {
 			return nil, err
@@ -72,12 +78,14 @@ func Finish(ctx context.Context, p *pair.Pair, o Options) (*act.Summary, error) 
 			return nil, err
 		}
 	}
-	if err := f.Start(ctx, scope, p.State().Claim.Selection); err != nil && p.State().Generation() == generation {
-		return nil, err
-	} else if err != nil {
+	if err := f.Start(ctx, scope, p.State().Claim.Selection); err != nil {
+		if p.State().Generation() == generation { // no claim was stored, so no run has been ended
+			return nil, err
+		}
 		return f.result(source, err)
 	}
-	if err = f.finish(ctx); err == nil && p.SameOffsets() {
+	err = f.finish(ctx)
+	if err == nil && p.SameOffsets() {
 		err = conclude(ctx, p, f.previous, &f.Findings)
 	}
 	return f.result(source, err)
@@ -157,11 +165,13 @@ const minRound = 500 * time.Millisecond
 // means that some topics only have to be quiet for longer, while the others may be finished. It waits for clients only
 // with the option Wait, and not if some topic cannot be finished anyway.
 func (f *finisher) waitsFor() (busy, pausing bool) {
-	waiting, unknown := map[string]assess.Problem{}, f.Verdict.AwaitsRetry()
+	waiting := map[string]assess.Problem{} // by topic, the problems that are going to end by themselves
+	unknown := f.Verdict.AwaitsRetry()
 	hopeless := false
 	for _, t := range f.Verdict.Topics {
-		switch p, refused := t.WhyNotFinish(); {
-		case !refused || t.Finished || p.Kind == assess.CommitsBehind:
+		p, refused := t.WhyNotFinish()
+		switch {
+		case !refused, t.Finished, p.Kind == assess.CommitsBehind: // nothing to wait for
 		case !p.EndsByItself():
 			hopeless = true
 		case p.Kind == assess.Unknown:
@@ -174,14 +184,24 @@ func (f *finisher) waitsFor() (busy, pausing bool) {
 		return unknown, false
 	}
 	for _, name := range slices.Sorted(maps.Keys(waiting)) {
-		p, last := waiting[name], f.announced[name]
-		busy, pausing = busy || p.Kind != assess.MaybePausing, pausing || p.Kind == assess.MaybePausing
-		f.announced[name] = p
-		if f.OnFinding != nil && (p.Kind != last.Kind || p.Kind != assess.TransactionOpen && p.Message != last.Message) {
-			f.OnFinding(assess.Finding{Severity: assess.Warning, Subject: name, Message: "waiting: " + p.Message})
+		if waiting[name].Kind == assess.MaybePausing {
+			pausing = true
+		} else {
+			busy = true
 		}
+		f.announce(name, waiting[name])
 	}
 	return busy || unknown, pausing
+}
+
+// announce tells the operator what a topic waits for, unless that is the same as in the last round.
+func (f *finisher) announce(topic string, p assess.Problem) {
+	last := f.announced[topic]
+	f.announced[topic] = p
+	newMessage := p.Message != last.Message && p.Kind != assess.TransactionOpen // that one has offsets, which keep changing
+	if f.OnFinding != nil && (p.Kind != last.Kind || newMessage) {
+		f.OnFinding(assess.Finding{Severity: assess.Warning, Subject: topic, Message: "waiting: " + p.Message})
+	}
 }
 
 // finishTopics finishes the topics that the verdict allows, and notes why it leaves the others.
@@ -229,7 +249,8 @@ func refusalOf(v assess.Topic) error {
 // applyConfigs gives a topic with translated offsets the source's configs.
 func (f *finisher) applyConfigs(ctx context.Context, t *observe.Topic) error {
 	c, err := f.Profile.ConfigsFor(ctx, t, &f.Findings)
-	if err = cmp.Or(t.SourceConfigs.Err, err); err != nil {
+	err = cmp.Or(t.SourceConfigs.Err, err)
+	if err != nil {
 		return err
 	}
 	// The entry is stored first. Otherwise, if finish were killed, a later run could copy into a topic whose retention
@@ -249,7 +270,8 @@ func (f *finisher) promoteMirror(ctx context.Context, t *observe.Topic) error {
 	var seen []state.Entry
 	for _, g := range f.Snapshot.Groups {
 		for _, o := range g.Offsets {
-			if p := f.pair.State().Partition(o.Partition); o.Partition.Topic == t.Name && p != nil && !p.KnewCommitAtPromotion(g.Name, o.Source.At) {
+			stored := f.pair.State().Partition(o.Partition)
+			if o.Partition.Topic == t.Name && stored != nil && !stored.KnewCommitAtPromotion(g.Name, o.Source.At) {
 				seen = append(seen, &state.Seen{Partition: o.Partition, Group: g.Name, Offset: o.Source.At})
 			}
 		}
@@ -281,8 +303,11 @@ func (f *finisher) result(source cluster.Metadata, err error) (*act.Summary, err
 			f.Findings.Add(assess.Error, name, "%v", f.refusals[name])
 		}
 	}
-	if (len(f.refusals) > 0 || f.pair.HasUnfinishedTopics(source)) && !errors.Is(err, state.ErrSuperseded) && !f.previous.ByGateway() {
-		f.Findings.Add(assess.Warning, "run", "finish has ended any run that was going, so the unfinished topics are not being copied; finish them, or start run --follow again")
+	anyUnfinished := len(f.refusals) > 0 || f.pair.HasUnfinishedTopics(source)
+	anotherRunCopies := errors.Is(err, state.ErrSuperseded) || f.previous.ByGateway()
+	if anyUnfinished && !anotherRunCopies {
+		f.Findings.Add(assess.Warning, "run", "finish has ended any run that was going, "+
+			"so the unfinished topics are not being copied; finish them, or start run --follow again")
 	}
 	summary, failure := f.Result(err)
 	summary.Finished = append(summary.Finished, f.finished...)

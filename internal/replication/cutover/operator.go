@@ -45,7 +45,8 @@ func Adopt(ctx context.Context, p *pair.Pair, patterns []string) (users []string
 	var entries []state.Entry
 	for _, name := range users { // drop any stored hash, so that the user's present credentials count as copied
 		key := observe.User{Name: name}.Key()
-		entries = slices.Concat(entries, state.OwnershipEntries([]string{key}, true), p.State().EntriesToSetNote(state.NoTopic, state.CopiedValuesNote(key), ""))
+		entries = append(entries, state.OwnershipEntries([]string{key}, true)...)
+		entries = append(entries, p.State().EntriesToSetNote(state.NoTopic, state.CopiedValuesNote(key), "")...)
 	}
 	if err := p.StateLog.Interject(ctx, entries...); err != nil {
 		return nil, err

@@ -108,32 +108,43 @@ func Promote(ctx context.Context, p *pair.Pair, drill bool) (*Promotion, error) 
 	if len(names) == 0 {
 		r.findings.Add(assess.Warning, assess.TopicsSubject, "the replica has copied none")
 	}
-	if all { // first, so that the gateway does not resume after an interrupted promotion
-		err = p.StateLog.StoreEnd(ctx)
-	}
-	if err == nil {
-		err = p.StateLog.Append(ctx, p.State().EntriesToSetNote(state.NoTopic, state.DrillNote, map[bool]string{true: "yes"}[drill])...)
-	}
-	if err == nil {
-		err = observer.AddTargetOffsets(ctx, s)
-	}
-	if err == nil {
-		err = observer.AddUsage(ctx, s)
-	}
-	if err == nil {
-		err = r.promoteAll(ctx, assess.Assess(assess.Input{Snapshot: s, Options: p.Options}))
-	}
-	if err == nil {
-		err = conclude(ctx, p, previous, &r.findings)
-	}
+	err = r.run(ctx, observer, previous, all, drill)
 	if !all && !previous.ByGateway() && p.HasUnfinishedTopics(target) {
 		r.findings.Add(assess.Warning, "run", "promote has ended any run that was going, so the other mirrors are not being copied; promote them, or start run --follow again")
 	}
 	slices.SortFunc(r.result.Topics, func(a, b PromotedTopic) int { return strings.Compare(a.Name, b.Name) })
-	if r.result.Findings = r.findings.Sorted(); err == nil && assess.HasErrors(r.result.Findings) {
+	r.result.Findings = r.findings.Sorted()
+	if err == nil && assess.HasErrors(r.result.Findings) {
 		err = ErrNotPromoted
 	}
 	return &r.result, err
+}
+
+// run takes the steps after the claim, which has replaced previous. all says that every topic is selected.
+func (r *promoter) run(ctx context.Context, observer *observe.Observer, previous state.Claim, all, drill bool) error {
+	p := r.pair
+	if all { // first, so that the gateway does not resume after an interrupted promotion
+		if err := p.StateLog.StoreEnd(ctx); err != nil {
+			return err
+		}
+	}
+	drillNote := "" // removes the note of an earlier drill
+	if drill {
+		drillNote = "yes"
+	}
+	if err := p.StateLog.Append(ctx, p.State().EntriesToSetNote(state.NoTopic, state.DrillNote, drillNote)...); err != nil {
+		return err
+	}
+	if err := observer.AddTargetOffsets(ctx, r.snapshot); err != nil {
+		return err
+	}
+	if err := observer.AddUsage(ctx, r.snapshot); err != nil {
+		return err
+	}
+	if err := r.promoteAll(ctx, assess.Assess(assess.Input{Snapshot: r.snapshot, Options: p.Options})); err != nil {
+		return err
+	}
+	return conclude(ctx, p, previous, &r.findings)
 }
 
 // promoteAll promotes the snapshot's topics. It returns only an error that ends the command.
@@ -145,13 +156,18 @@ func (r *promoter) promoteAll(ctx context.Context, verdict *assess.Verdict) erro
 		return err
 	}
 	// The promotion of a topic can wait for an unavailable partition, so the topics with such a partition come last.
-	for _, last := range []bool{false, true} {
-		for i, t := range r.snapshot.Topics {
-			if last == slices.ContainsFunc(t.Partitions, func(p *observe.Partition) bool { return !p.TargetBounds.Known() }) {
-				if err := r.promoteTopic(ctx, t, verdict.Topics[i], overrun[t.Name]); err != nil {
-					return err
-				}
-			}
+	var first, last []int // indexes of topics
+	for i, t := range r.snapshot.Topics {
+		if slices.ContainsFunc(t.Partitions, func(p *observe.Partition) bool { return !p.TargetBounds.Known() }) {
+			last = append(last, i)
+		} else {
+			first = append(first, i)
+		}
+	}
+	for _, i := range slices.Concat(first, last) {
+		t := r.snapshot.Topics[i]
+		if err := r.promoteTopic(ctx, t, verdict.Topics[i], overrun[t.Name]); err != nil {
+			return err
 		}
 	}
 	return r.setLastQuotas(ctx)
@@ -178,14 +194,17 @@ func (r *promoter) promoteTopic(ctx context.Context, t *observe.Topic, v assess.
 	case overrun: // after a promotion, new records would hide that from the next attempt
 		err = errors.New("a group's offset is beyond its end")
 	default:
-		if err = r.prepare(ctx, t, v); err == nil {
+		err = r.prepare(ctx, t, v)
+		if err == nil {
 			err = promote(ctx, r.pair, t)
 		}
 	}
 	if err == nil {
 		// A temporary failure is only a warning here, because any later command can find the ends too.
-		if err = noteEnds(ctx, r.pair, r.pair.Target.WithRetryLimit(disasterRetries), t); cluster.IsTemporary(err) {
-			r.findings.Add(assess.Warning, t.Name, "it is promoted, but it is unknown where its copied records end; repeat promote later: %v", err)
+		err = noteEnds(ctx, r.pair, r.pair.Target.WithRetryLimit(disasterRetries), t)
+		if cluster.IsTemporary(err) {
+			r.findings.Add(assess.Warning, t.Name,
+				"it is promoted, but it is unknown where its copied records end; repeat promote later: %v", err)
 			err = nil
 		}
 	}
@@ -246,18 +265,25 @@ func (r *promoter) rewindToEnds(ctx context.Context) (overrun map[string]bool, _
 	for _, g := range r.snapshot.Groups {
 		beyond, mirrors := kadm.Offsets{}, map[string]cluster.Mirror{}
 		for _, o := range g.Offsets {
-			if p := r.snapshot.Partition(o.Partition); p != nil && p.Topic.ActualMirrorSource.Present() && p.TargetBounds.Present() && o.Target.At > p.TargetBounds.Value.End {
-				r.findings.Add(assess.Warning, g.Subject(), "its offset %d was beyond the end of %s, which is %d", o.Target.At, p.Name, p.TargetBounds.Value.End)
-				o.Target.At, mirrors[p.Name.Topic] = p.TargetBounds.Value.End, cluster.Mirror{ID: p.Topic.Target.Value.ID, MirrorSource: p.Topic.MirrorSource}
-				beyond.Add(o.Target)
+			p := r.snapshot.Partition(o.Partition)
+			isMirror := p != nil && p.Topic.ActualMirrorSource.Present()
+			if !isMirror || !p.TargetBounds.Present() || o.Target.At <= p.TargetBounds.Value.End {
+				continue
 			}
+			end := p.TargetBounds.Value.End
+			r.findings.Add(assess.Warning, g.Subject(), "its offset %d was beyond the end of %s, which is %d", o.Target.At, p.Name, end)
+			o.Target.At = end
+			beyond.Add(o.Target)
+			mirrors[p.Name.Topic] = cluster.Mirror{ID: p.Topic.Target.Value.ID, MirrorSource: p.Topic.MirrorSource}
 		}
 		if len(beyond) == 0 {
 			continue
 		}
-		if err := r.pair.Target.Retry(ctx, func() error { return r.pair.Target.CommitToMirrors(ctx, g.Name, beyond, mirrors) }); cluster.IsFatal(ctx, err) {
+		err := r.pair.Target.Retry(ctx, func() error { return r.pair.Target.CommitToMirrors(ctx, g.Name, beyond, mirrors) })
+		if cluster.IsFatal(ctx, err) {
 			return nil, err
-		} else if err != nil {
+		}
+		if err != nil {
 			r.findings.Add(assess.Error, g.Subject(), "its offsets cannot be moved back; stop its consumers: %v", err)
 			for name := range beyond {
 				overrun[name] = true

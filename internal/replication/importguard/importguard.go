@@ -44,7 +44,8 @@ func Find(in In) (guards Guards) {
 	// Another module's handler in place of the gateway's own is a replacement too. A gateway that
 	// does not serve Produce at all has no code to bypass.
 	isProduce := func(h handler.Handler) bool { return h != nil && h.Spec().Key == kmsg.Produce.Int16() }
-	if slices.ContainsFunc(in.Given.Replacements, isProduce) || !in.Builtin.Present && slices.ContainsFunc(in.Given.Handlers, isProduce) {
+	replacesMissingBuiltin := !in.Builtin.Present && slices.ContainsFunc(in.Given.Handlers, isProduce)
+	if slices.ContainsFunc(in.Given.Replacements, isProduce) || replacesMissingBuiltin {
 		guards = append(guards, Guard{Name: "handler.Replacement"})
 	}
 	return slices.DeleteFunc(guards, func(g Guard) bool { return slices.Contains(in.Config.ExemptPlugins, g.Name) })

@@ -40,7 +40,8 @@ func (s *Status) Ready(step string) error { return s.verdict.ReadyFor(step) }
 func (m *Migration) Status(ctx context.Context, watch time.Duration) (*Status, error) {
 	p := m.pair
 	source, _, err := p.Open(ctx)
-	if err = cmp.Or(err, p.RequireTopics(source)); err != nil {
+	err = cmp.Or(err, p.RequireTopics(source))
+	if err != nil {
 		return nil, err
 	}
 	observer, scope := observe.New(p, observe.CommandRetries), p.RunsScope()
@@ -61,7 +62,8 @@ func (m *Migration) Status(ctx context.Context, watch time.Duration) (*Status, e
 	if err == nil {
 		s.ACLs, err = observer.CompareACLs(ctx, scope)
 	}
-	if _, failed := p.State().Problems[assess.QuotaSubject]; err == nil && failed {
+	_, runReportedQuotas := p.State().Problems[assess.QuotaSubject] // the verdict repeats that only if they still differ
+	if err == nil && runReportedQuotas {
 		s.Quotas, err = observer.CompareQuotas(ctx)
 	}
 	if err != nil {
@@ -71,12 +73,16 @@ func (m *Migration) Status(ctx context.Context, watch time.Duration) (*Status, e
 	if err != nil {
 		return nil, err
 	}
-	v := assess.Assess(assess.Input{Snapshot: s, EarlierSnapshot: earlier, Options: p.Options, ApprovesSwitch: true, Differences: differences})
+	v := assess.Assess(assess.Input{
+		Snapshot: s, EarlierSnapshot: earlier, Options: p.Options, ApprovesSwitch: true, Differences: differences,
+	})
 	var findings assess.Findings
 	findings.Put(v.Findings...)
 	assess.ReportStreams(s, &findings)
-	status := &Status{Safe: v.Safe(), Topics: v.Topics, Groups: v.Groups, Findings: findings.Sorted(), Offsets: p.Offsets(), Diverged: v.Has(assess.Diverged), verdict: v}
-	status.LeftOut, status.RecordsCompared = v.Exclusions, v.RecordsComparedAsOf
+	status := &Status{
+		Safe: v.Safe(), Topics: v.Topics, Groups: v.Groups, Findings: findings.Sorted(), LeftOut: v.Exclusions,
+		RecordsCompared: v.RecordsComparedAsOf, Offsets: p.Offsets(), Diverged: v.Has(assess.Diverged), verdict: v,
+	}
 	for _, t := range s.SourceMetadata.Topics {
 		if scope.Omits(t) {
 			status.Unselected++

@@ -147,7 +147,8 @@ func (f *follower) pair(source *kgo.Client, waiting func(error)) (*pair.Pair, er
 // command is active, or a promotion is incomplete. It returns errPromoted if the replica has ended.
 func (f *follower) awaitTurn(ctx context.Context, p *pair.Pair) (own cluster.Metadata, err error) {
 	for ; err == nil; err = backoff.Sleep(ctx, pollInterval) {
-		if own, err = p.ReadTarget(ctx); err != nil {
+		own, err = p.ReadTarget(ctx)
+		if err != nil {
 			break
 		}
 		s, last := p.State(), f.phase.Load().state
@@ -167,7 +168,8 @@ func (f *follower) awaitTurn(ctx context.Context, p *pair.Pair) (own cluster.Met
 			f.log.Warn("this gateway was promoted, so it follows nothing; replica.source applies again only once its storage is emptied", zap.String("source", f.Source))
 			return own, errPromoted
 		default:
-			if f.phase.Store(&phase{state: replicastatus.Following, sourceID: s.Claim.SourceClusterID}); last != replicastatus.Following {
+			f.phase.Store(&phase{state: replicastatus.Following, sourceID: s.Claim.SourceClusterID})
+			if last != replicastatus.Following {
 				f.log.Info("this gateway is a replica", zap.String("source", f.Source))
 				f.publish()
 			}

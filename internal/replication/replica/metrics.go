@@ -55,8 +55,10 @@ func (f *follower) absenceMetric(meant bool, visits *mirror.Visits) collector {
 	absent := prometheus.NewDesc("kafka_gateway_replica_absent_seconds", "Time since a replica last read this gateway's users, or since the gateway started if none has. Present on a primary with authorization.credential_readers.", nil, nil)
 	started := time.Now()
 	return collector{[]*prometheus.Desc{absent}, func(out chan<- prometheus.Metric) {
-		if meant && (f.Source == "" || f.phase.Load().state == replicastatus.Promoted) {
-			out <- prometheus.MustNewConstMetric(absent, prometheus.GaugeValue, time.Since(*cmp.Or(visits.Last.Load(), &started)).Seconds())
+		isPrimary := f.Source == "" || f.phase.Load().state == replicastatus.Promoted
+		if meant && isPrimary {
+			since := *cmp.Or(visits.Last.Load(), &started)
+			out <- prometheus.MustNewConstMetric(absent, prometheus.GaugeValue, time.Since(since).Seconds())
 		}
 	}}
 }

@@ -65,10 +65,12 @@ func (s *Service) Status(ctx context.Context) *replicastatus.Status {
 		}
 	}
 	if status.State == "" {
-		status = replicastatus.Status{State: replicastatus.Unknown, Source: s.follower.Source, Problems: []replicastatus.Problem{{Error: true, Subject: subject, Message: why}}}
+		status = replicastatus.Status{State: replicastatus.Unknown, Source: s.follower.Source}
+		status.Problems = []replicastatus.Problem{{Error: true, Subject: subject, Message: why}}
 	}
 	// In JSON, the lists are never null.
-	status.Mirrors, status.Problems = append([]replicastatus.Mirror{}, status.Mirrors...), append([]replicastatus.Problem{}, status.Problems...)
+	status.Mirrors = append([]replicastatus.Mirror{}, status.Mirrors...)
+	status.Problems = append([]replicastatus.Problem{}, status.Problems...)
 	return &status
 }
 
@@ -79,7 +81,9 @@ func (s *Service) ownStatus() (status replicastatus.Status) {
 	phase, v := f.phase.Load(), f.progress.Verdict.Load()
 	status = replicastatus.Status{State: phase.state, Source: f.Source, SourceID: phase.sourceID}
 	for _, found := range phase.findings {
-		status.Problems = append(status.Problems, replicastatus.Problem{Error: found.Severity == assess.Error, Subject: found.Subject, Message: found.Message})
+		status.Problems = append(status.Problems, replicastatus.Problem{
+			Error: found.Severity == assess.Error, Subject: found.Subject, Message: found.Message,
+		})
 	}
 	if v == nil {
 		return status
@@ -89,29 +93,40 @@ func (s *Service) ownStatus() (status replicastatus.Status) {
 	corrected := func(past time.Time) time.Time { return assess.CorrectTime(past, status.Time) }
 	status.Commits, status.Compared = corrected(v.CommitsAsOf), corrected(v.SettingsComparedAt)
 	status.RecordsCompared, status.LeftOut = corrected(v.RecordsComparedAsOf), v.Exclusions
-	differences := map[assess.Finding]bool{}
-	for _, p := range v.Problems {
-		differences[assess.Finding{Severity: p.Severity, Subject: p.Subject, Message: p.Message}] = p.Kind == assess.Differs
-	}
 	for _, t := range v.Topics {
 		if !t.Finished {
-			status.Mirrors = append(status.Mirrors, replicastatus.Mirror{Topic: t.Name, Records: t.Lag, Complete: corrected(t.RecordsAsOf)})
+			mirror := replicastatus.Mirror{Topic: t.Name, Records: t.Lag, Complete: corrected(t.RecordsAsOf)}
+			status.Mirrors = append(status.Mirrors, mirror)
 		}
 	}
-	if lag := (assess.Verdict{Topics: v.Topics, CommitsAsOf: v.CommitsAsOf}); phase.state != replicastatus.Promoted && lag.Healthy(time.Now()) != nil {
-		status.Problems = append(status.Problems, replicastatus.Problem{Error: true, Subject: subject,
-			Message: "it is not known to have all records and commits of a minute ago; resolve any other problem, or wait until it has caught up"})
+	onlyLag := assess.Verdict{Topics: v.Topics, CommitsAsOf: v.CommitsAsOf} // without findings, only lag makes it unhealthy
+	if phase.state != replicastatus.Promoted && onlyLag.Healthy(time.Now()) != nil {
+		const message = "it is not known to have all records and commits of a minute ago; " +
+			"resolve any other problem, or wait until it has caught up"
+		status.Problems = append(status.Problems, replicastatus.Problem{Error: true, Subject: subject, Message: message})
 	}
-	for _, found := range v.Findings {
-		status.Problems = append(status.Problems, replicastatus.Problem{
-			Error: found.Severity == assess.Error, Subject: found.Subject, Message: flagsAsKeys.Replace(found.Message), Sensitive: sensitive(found.Subject),
-			Difference: differences[found],
-		})
-	}
-	if o := f.outage.Load(); o != nil && o.at.After(v.ObservedAt) && time.Since(o.at) < assess.MaxLag {
-		status.Problems = append(status.Problems, replicastatus.Problem{Subject: subject, Message: "it is retrying: " + o.err.Error() + "; if the source is lost, run migrate promote"})
+	status.Problems = append(status.Problems, findingsAsProblems(v)...)
+	o := f.outage.Load()
+	outageGoesOn := o != nil && o.at.After(v.ObservedAt) && time.Since(o.at) < assess.MaxLag
+	if outageGoesOn {
+		message := "it is retrying: " + o.err.Error() + "; if the source is lost, run migrate promote"
+		status.Problems = append(status.Problems, replicastatus.Problem{Subject: subject, Message: message})
 	}
 	return status
+}
+
+func findingsAsProblems(v *assess.Verdict) (problems []replicastatus.Problem) {
+	isDifference := map[assess.Finding]bool{}
+	for _, p := range v.Problems {
+		isDifference[assess.Finding{Severity: p.Severity, Subject: p.Subject, Message: p.Message}] = p.Kind == assess.Differs
+	}
+	for _, found := range v.Findings {
+		problems = append(problems, replicastatus.Problem{
+			Error: found.Severity == assess.Error, Subject: found.Subject, Message: flagsAsKeys.Replace(found.Message),
+			Sensitive: sensitive(found.Subject), Difference: isDifference[found],
+		})
+	}
+	return problems
 }
 
 // sensitive reports whether the messages about a subject may name ACLs, quotas, users or configs.

@@ -61,7 +61,8 @@ func (w watcher) poll(ctx context.Context) *phase {
 	}
 	for _, t := range s.Topics {
 		if w.diverged(s, t) {
-			now.findings, now.diverged = append(now.findings, assess.Finding{Severity: assess.Error, Subject: t.Name, Message: divergedMessage}), now.diverged+1
+			now.findings = append(now.findings, assess.Finding{Severity: assess.Error, Subject: t.Name, Message: divergedMessage})
+			now.diverged++
 		}
 	}
 	return now
@@ -73,15 +74,17 @@ func (w watcher) diverged(s *observe.Snapshot, t *observe.Topic) (diverged bool)
 		if !p.SourceBounds.Present() {
 			continue
 		}
-		log, known := p.SourceBounds.Value, p.SourceBounds.Value.Start
+		log := p.SourceBounds.Value
+		copiedEnd := log.Start // the source's records from here on were never copied
 		// The copy counts even if it has been deleted here since.
 		if copied := s.State.Partition(p.Name); copied != nil && s.State.Topics[t.Name].SourceID == t.Source.Value.ID {
-			known = max(known, copied.SourcePosition)
+			copiedEnd = max(copiedEnd, copied.SourcePosition)
 		}
 		if _, seen := w.first[p.SourceRef()]; !seen {
 			w.first[p.SourceRef()] = log.End
 		}
-		diverged = diverged || log.End > min(known, w.first[p.SourceRef()])
+		hasGrown := log.End > w.first[p.SourceRef()]
+		diverged = diverged || log.End > copiedEnd || hasGrown
 	}
 	return diverged
 }

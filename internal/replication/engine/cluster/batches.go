@@ -28,7 +28,11 @@ const maxRebuilt = 1_000_000
 func (b *Batches) Add(ctx context.Context, c *Chunk, from int64, limit int) (added []byte, records int64, err error) {
 	at := len(b.Bytes)
 	b.end, b.records = from, 0
-	for raw := c.first(); raw != nil && (len(b.Bytes) == 0 || len(b.Bytes)+len(raw) <= limit); raw = c.first() {
+	for raw := c.first(); raw != nil; raw = c.first() {
+		fits := len(b.Bytes) == 0 || len(b.Bytes)+len(raw) <= limit
+		if !fits {
+			break
+		}
 		if err := b.addFirst(ctx, c, raw, min(limit/2, maxRebuilt)); err != nil {
 			b.Bytes = b.Bytes[:at]
 			return nil, 0, err
@@ -45,12 +49,16 @@ func (b *Batches) addFirst(ctx context.Context, c *Chunk, raw []byte, rebuildLim
 	if err != nil || batch.BaseOffset < c.Next || batch.Count == 0 || c.hidden(batch) {
 		return b.rebuild(ctx, c, raw, batch.LogAppendTime() || messageHasLogAppendTime(raw), rebuildLimit)
 	}
-	if b.Bytes, err = mirror.AppendBatch(mirror.AppendGap(b.Bytes, b.end, batch.BaseOffset), batch); err != nil {
+	b.Bytes = mirror.AppendGap(b.Bytes, b.end, batch.BaseOffset)
+	b.Bytes, err = mirror.AppendBatch(b.Bytes, batch)
+	if err != nil {
 		return err
 	}
-	c.PassedGap = c.PassedGap || c.Next+int64(batch.Count) <= batch.LastOffset()
+	fewerRecordsThanOffsets := c.Next+int64(batch.Count) <= batch.LastOffset()
+	c.PassedGap = c.PassedGap || fewerRecordsThanOffsets
 	c.Next, c.batches = batch.LastOffset()+1, c.batches[len(raw):]
-	b.end, b.records = c.Next, b.records+int64(batch.Count)
+	b.end = c.Next
+	b.records += int64(batch.Count)
 	return nil
 }
 
@@ -58,21 +66,29 @@ func (b *Batches) addFirst(ctx context.Context, c *Chunk, raw []byte, rebuildLim
 // are any. The records that exceed limit stay in the chunk.
 func (b *Batches) rebuild(ctx context.Context, c *Chunk, raw []byte, logAppendTime bool, limit int) error {
 	start := record.Start{BaseOffset: -1, LogAppendTime: logAppendTime} // -1 until the first record
-	if _, err := c.eachOfFirst(ctx, raw, func(r *Record) bool {
+	_, err := c.eachOfFirst(ctx, raw, func(r *Record) bool {
 		room := limit
 		if start.BaseOffset < 0 {
-			start.BaseOffset, start.BaseTimestamp, start.Codec, room = r.Offset, r.Timestamp, r.Codec, math.MaxInt
+			start.BaseOffset, start.BaseTimestamp, start.Codec = r.Offset, r.Timestamp, r.Codec
 			b.builder.Begin(mirror.AppendGap(b.Bytes, b.end, r.Offset), start)
+			room = math.MaxInt // the first record may have any size
 		}
 		delta := r.Offset - start.BaseOffset
-		if delta > math.MaxInt32 || !b.builder.AddWithin(&record.Record{
-			OffsetDelta: int32(delta & math.MaxInt32), TimestampDelta: r.Timestamp - start.BaseTimestamp, Key: r.Key, Value: r.Value, Headers: r.Headers,
-		}, room) {
+		if delta > math.MaxInt32 {
 			return false
 		}
-		b.end, b.records = r.Offset+1, b.records+1
+		next := record.Record{
+			OffsetDelta: int32(delta & math.MaxInt32), TimestampDelta: r.Timestamp - start.BaseTimestamp,
+			Key: r.Key, Value: r.Value, Headers: r.Headers,
+		}
+		if !b.builder.AddWithin(&next, room) {
+			return false
+		}
+		b.end = r.Offset + 1
+		b.records++
 		return true
-	}); err != nil || start.BaseOffset < 0 {
+	})
+	if err != nil || start.BaseOffset < 0 {
 		return err
 	}
 	b.Bytes = b.builder.Finish(-1)

@@ -47,7 +47,9 @@ func (c *Cluster) DescribeBrokers(ctx context.Context, ids []int32, names []stri
 
 func (c *Cluster) describeBroker(ctx context.Context, id int32, names []string) Description {
 	req := kmsg.NewPtrDescribeConfigsRequest()
-	req.Resources = []kmsg.DescribeConfigsRequestResource{{ResourceType: kmsg.ConfigResourceTypeBroker, ResourceName: strconv.Itoa(int(id)), ConfigNames: names}}
+	req.Resources = []kmsg.DescribeConfigsRequestResource{
+		{ResourceType: kmsg.ConfigResourceTypeBroker, ResourceName: strconv.Itoa(int(id)), ConfigNames: names},
+	}
 	resp, err := req.RequestWith(ctx, c.broker(id))
 	if err == nil && len(resp.Resources) == 0 {
 		err = errOmitted

@@ -36,7 +36,9 @@ func (b *brokers) note(id int32, sent time.Time, err error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	delete(b.probing, id)
-	if delete(b.silent, id); IsTemporary(err) && time.Since(sent) >= slowFailure && len(b.known) > 1 {
+	delete(b.silent, id)
+	timedOut := IsTemporary(err) && time.Since(sent) >= slowFailure
+	if timedOut && len(b.known) > 1 {
 		b.silent[id] = err
 	}
 }
@@ -46,7 +48,8 @@ func (b *brokers) note(id int32, sent time.Time, err error) {
 func (b *brokers) silence(id int32) (probe bool, err error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if probe = b.silent[id] != nil && !b.probing[id]; probe {
+	probe = b.silent[id] != nil && !b.probing[id]
+	if probe {
 		b.probing[id] = true
 	}
 	return probe, b.silent[id]
@@ -57,13 +60,18 @@ func (c *Cluster) AnyBroker() kmsg.Requestor {
 	b := c.brokers
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	others := slices.DeleteFunc(slices.Clone(b.known), func(id int32) bool { return b.silent[id] != nil })
-	if c.id == "" && (len(others) == 0 || len(others) == len(b.known)) {
-		return c.Client
+	responsive := slices.DeleteFunc(slices.Clone(b.known), func(id int32) bool { return b.silent[id] != nil })
+	allOrNoneSilent := len(responsive) == 0 || len(responsive) == len(b.known)
+	checksClusterID := c.id != "" // that takes two requests to the same broker
+	if allOrNoneSilent && !checksClusterID {
+		return c.Client // the client may choose
 	}
-	chosen := c.broker(append(others, b.known...)[0])
+	chosen := c.broker(b.known[0])
+	if len(responsive) > 0 {
+		chosen = c.broker(responsive[0])
+	}
 	b.known = append(slices.Clone(b.known[1:]), b.known[0]) // the next request tries another
-	if c.id != "" {
+	if checksClusterID {
 		return identified{chosen}
 	}
 	return chosen

@@ -47,7 +47,7 @@ type Chunk struct {
 	hide     func(record.Batch) bool              // Read.Hide
 	huge     HugeRecords
 	batches  []byte                                               // the batches that are left
-	aborted  []kmsg.FetchResponseTopicPartitionAbortedTransaction // the aborted transactions that begin after Next, in order
+	aborted  []kmsg.FetchResponseTopicPartitionAbortedTransaction // the aborted transactions not reached yet, in order
 	aborting map[int64]bool                                       // producers within an aborted transaction
 }
 
@@ -163,7 +163,9 @@ func (c *Chunk) eachOfFirst(ctx context.Context, raw []byte, visit func(*Record)
 
 // EachToEnd is like Each, but fetches more of the partition until it has reached the present End.
 func (c *Chunk) EachToEnd(ctx context.Context, visit func(*Record) bool) error {
-	for end, fetched := c.End, int64(-1); ; {
+	end := c.End
+	fetched := int64(-1) // the offset of the last fetch
+	for {
 		if err := c.Each(ctx, visit); err != nil || !c.Empty() || c.Next >= end {
 			return err
 		}
@@ -231,12 +233,17 @@ func (c *Chunk) hidden(b record.Batch) bool {
 		if c.aborting == nil {
 			c.aborting = map[int64]bool{}
 		}
-		c.aborting[c.aborted[0].ProducerID], c.aborted = true, c.aborted[1:]
+		c.aborting[c.aborted[0].ProducerID] = true
+		c.aborted = c.aborted[1:]
 	}
 	if m, ok := b.Marker(); ok && !m.Commit {
 		delete(c.aborting, b.ProducerID)
 	}
-	return c.hide != nil && c.hide(b) || b.Control() || b.Transactional() && c.aborting[b.ProducerID]
+	if c.hide != nil && c.hide(b) {
+		return true
+	}
+	aborted := b.Transactional() && c.aborting[b.ProducerID]
+	return b.Control() || aborted
 }
 
 // offer visits a record unless it lies below Next, and moves Next past it if visit accepts it.
@@ -247,7 +254,8 @@ func (c *Chunk) offer(r *Record, visit func(*Record) bool) error {
 	if r.Offset == math.MaxInt64 { // no offset could follow
 		return record.ErrInvalid
 	}
-	if c.skipTo(r.Offset); !visit(r) {
+	c.skipTo(r.Offset)
+	if !visit(r) {
 		return errDeclined
 	}
 	c.Next = r.Offset + 1

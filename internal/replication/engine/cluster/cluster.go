@@ -113,11 +113,15 @@ const maxResponse = 256 << 20
 // New returns a Cluster that has its own connections, and the same options as the client like.
 func New(like *kgo.Client, o Options, opts ...kgo.Opt) (*Cluster, error) {
 	// Retry decides how long to go on. The client's own retries only replace a connection or a coordinator.
-	client, err := kgo.NewClient(slices.Concat(like.Opts(), opts, []kgo.Opt{kgo.BrokerMaxReadBytes(maxResponse), kgo.RequestRetries(2)})...)
+	fixed := []kgo.Opt{kgo.BrokerMaxReadBytes(maxResponse), kgo.RequestRetries(2)}
+	client, err := kgo.NewClient(slices.Concat(like.Opts(), opts, fixed)...)
 	if err != nil {
 		return nil, err
 	}
-	c := &Cluster{Options: o, Client: client, Admin: kadm.NewClient(client), topics: map[string]Topic{}, brokers: newBrokers(), served: new(atomic.Int64)}
+	c := &Cluster{
+		Options: o, Client: client, Admin: kadm.NewClient(client),
+		topics: map[string]Topic{}, brokers: newBrokers(), served: new(atomic.Int64),
+	}
 	c.served.Store(time.Now().UnixNano())
 	return c, nil
 }
@@ -147,7 +151,9 @@ func (c *Cluster) Metadata(ctx context.Context) (m Metadata, err error) {
 // that the client may not describe. It adds each topic to m.Topics or m.Unknown, unless the cluster says that it does
 // not exist. Afterwards, m.MayHave is false only for a topic that is proven absent. It retries.
 func (c *Cluster) LookUpOmitted(ctx context.Context, m Metadata, names []string) error {
-	if names = slices.DeleteFunc(slices.Compact(slices.Sorted(slices.Values(names))), m.MayHave); len(names) == 0 {
+	names = slices.Compact(slices.Sorted(slices.Values(names)))
+	names = slices.DeleteFunc(names, m.MayHave)
+	if len(names) == 0 {
 		return nil
 	}
 	return c.Retry(ctx, func() error {
@@ -170,7 +176,7 @@ func (c *Cluster) CheckTopicID(ctx context.Context, ref Ref) error {
 	}); err != nil {
 		return err
 	}
-	if t, exists := now.Topics[ref.Topic]; !exists || ref.ID != (TopicID{}) && ref.ID != t.ID {
+	if t, exists := now.Topics[ref.Topic]; !exists || !ref.matchesID(t.ID) {
 		return ErrNoTopic
 	}
 	return nil
@@ -185,7 +191,8 @@ func (c *Cluster) metadata(ctx context.Context, names []string) (Metadata, error
 	}
 	m := Metadata{Topics: map[string]Topic{}, Unknown: map[string]error{}}
 	for _, name := range names {
-		req.Topics, m.Unknown[name] = append(req.Topics, kmsg.MetadataRequestTopic{Topic: &name}), c.named(errOmitted)
+		req.Topics = append(req.Topics, kmsg.MetadataRequestTopic{Topic: &name})
+		m.Unknown[name] = c.named(errOmitted) // until the response has it
 	}
 	resp, err := req.RequestWith(ctx, c.AnyBroker())
 	if err != nil {
@@ -206,21 +213,30 @@ func (c *Cluster) metadata(ctx context.Context, names []string) (Metadata, error
 			continue
 		}
 		delete(m.Unknown, *t.Topic)
-		if err := kerr.ErrorForCode(t.ErrorCode); errors.Is(err, kerr.UnknownTopicOrPartition) || errors.Is(err, kerr.InvalidTopicException) {
-			continue
-		} else if err != nil {
+		err := kerr.ErrorForCode(t.ErrorCode)
+		switch {
+		case errors.Is(err, kerr.UnknownTopicOrPartition), errors.Is(err, kerr.InvalidTopicException): // it does not exist
+		case err != nil:
 			m.Unknown[*t.Topic] = c.named(WithPermissionHint(err, "DESCRIBE on the topic"))
-			continue
+		default:
+			topic := topicOf(t)
+			m.Topics[topic.Name], c.topics[topic.Name] = topic, topic
 		}
-		topic := Topic{Name: *t.Topic, ID: t.TopicID, Internal: t.IsInternal, Leaders: make([]int32, len(t.Partitions)), LeaderEpochs: make([]int32, len(t.Partitions))}
-		for _, p := range t.Partitions {
-			if p.Partition >= 0 && int(p.Partition) < len(topic.Leaders) {
-				topic.Leaders[p.Partition], topic.LeaderEpochs[p.Partition] = p.Leader, p.LeaderEpoch
-			}
-		}
-		m.Topics[topic.Name], c.topics[topic.Name] = topic, topic
 	}
 	return m, nil
+}
+
+func topicOf(t kmsg.MetadataResponseTopic) Topic {
+	topic := Topic{
+		Name: *t.Topic, ID: t.TopicID, Internal: t.IsInternal,
+		Leaders: make([]int32, len(t.Partitions)), LeaderEpochs: make([]int32, len(t.Partitions)),
+	}
+	for _, p := range t.Partitions {
+		if p.Partition >= 0 && int(p.Partition) < len(topic.Leaders) {
+			topic.Leaders[p.Partition], topic.LeaderEpochs[p.Partition] = p.Leader, p.LeaderEpoch
+		}
+	}
+	return topic
 }
 
 // ErrNoTopic is about a partition that does not exist, or whose topic has another ID than expected.
@@ -233,6 +249,8 @@ type Ref struct {
 	ID TopicID
 }
 
+func (r Ref) matchesID(id TopicID) bool { return r.ID == TopicID{} || r.ID == id }
+
 // route groups partitions by their leader: it returns the indexes into refs for each leader's ID. It first refreshes
 // the metadata of the topics for which it has no leader. It calls fail for each index that still has none.
 func (c *Cluster) route(ctx context.Context, refs []Ref, fail func(int, error)) map[int32][]int {
@@ -243,21 +261,22 @@ func (c *Cluster) route(ctx context.Context, refs []Ref, fail func(int, error)) 
 		}
 	}
 	var (
-		found  Metadata
-		lookup error
+		found     Metadata
+		lookupErr error
 	)
-	if unknown = slices.Compact(slices.Sorted(slices.Values(unknown))); len(unknown) > 0 {
+	unknown = slices.Compact(slices.Sorted(slices.Values(unknown)))
+	if len(unknown) > 0 {
 		for _, name := range unknown {
 			delete(c.topics, name)
 		}
-		found, lookup = c.metadata(ctx, unknown)
+		found, lookupErr = c.metadata(ctx, unknown)
 	}
 	byLeader := map[int32][]int{}
 	for i, r := range refs {
 		if leader, err := c.leader(r); err == nil {
 			byLeader[leader] = append(byLeader[leader], i)
 		} else {
-			fail(i, cmp.Or(lookup, found.Unknown[r.Topic], err))
+			fail(i, cmp.Or(lookupErr, found.Unknown[r.Topic], err))
 		}
 	}
 	return byLeader
@@ -267,7 +286,7 @@ func (c *Cluster) route(ctx context.Context, refs []Ref, fail func(int, error)) 
 func (c *Cluster) leader(r Ref) (int32, error) {
 	t := c.topics[r.Topic]
 	switch {
-	case int(r.Index) >= len(t.Leaders) || r.ID != TopicID{} && r.ID != t.ID:
+	case int(r.Index) >= len(t.Leaders), !r.matchesID(t.ID):
 		return 0, ErrNoTopic
 	case t.Leaders[r.Index] < 0:
 		return 0, kerr.LeaderNotAvailable

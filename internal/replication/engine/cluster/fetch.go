@@ -58,27 +58,8 @@ func (c *Cluster) Fetch(ctx context.Context, reads []Read, isolation Isolation, 
 	}
 	byLeader := c.route(ctx, refs, func(i int, err error) { results[i].Err = err })
 	for leader, indexes := range byLeader {
-		req, at := kmsg.NewPtrFetchRequest(), positions{}
-		req.IsolationLevel, req.SessionEpoch, req.MaxWaitMillis = int8(isolation), -1, remoteReadMillis
-		req.MaxBytes = int32(max(limit>>c.halvings/len(byLeader), 1)) // #nosec G115 -- callers ask for a few MiB
-		for _, i := range indexes {
-			topic := c.topics[refs[i].Topic]
-			if n := len(req.Topics); n == 0 || req.Topics[n-1].Topic != topic.Name {
-				req.Topics = append(req.Topics, kmsg.FetchRequestTopic{Topic: topic.Name, TopicID: topic.ID})
-			}
-			p, t := kmsg.NewFetchRequestTopicPartition(), &req.Topics[len(req.Topics)-1]
-			p.Partition, p.FetchOffset, p.PartitionMaxBytes = refs[i].Index, reads[i].Offset, req.MaxBytes
-			if reads[i].Epoch != nil {
-				p.CurrentLeaderEpoch = *reads[i].Epoch
-			}
-			if reads[i].maxBytes > 0 {
-				p.PartitionMaxBytes = min(reads[i].maxBytes, req.MaxBytes)
-			} else if len(indexes) > 1 {
-				p.PartitionMaxBytes /= 2 // one produce request can then carry several partitions
-			}
-			t.Partitions = append(t.Partitions, p)
-			at.add(topic, refs[i].Index, i)
-		}
+		maxBytes := int32(max((limit>>c.halvings)/len(byLeader), 1)) // #nosec G115 -- callers ask for a few MiB
+		req, at := c.fetchRequest(reads, indexes, isolation, maxBytes)
 		resp, err := req.RequestWith(ctx, c.broker(leader))
 		if err == nil {
 			err = c.pace(resp)
@@ -92,13 +73,14 @@ func (c *Cluster) Fetch(ctx context.Context, reads []Read, isolation Isolation, 
 		for _, t := range resp.Topics {
 			for _, p := range t.Partitions {
 				if i, ok := at[responseKey{t.Topic, t.TopicID, p.Partition}]; ok {
-					results[i] = Fetched{newChunk(&p, reads[i].Offset, isolation), kerr.ErrorForCode(p.ErrorCode)}
-					results[i].Chunk.DropsOldTombstones = dropsOldTombstones(resp.Version, p.RecordBatches)
-					results[i].Chunk.hide = reads[i].Hide
-					results[i].Chunk.huge = c.HugeRecords
-					results[i].Chunk.fetch = func(ctx context.Context, offset int64) Fetched {
-						return c.fetchWithinQuota(ctx, Read{Ref: refs[i], Offset: offset, Epoch: reads[i].Epoch, Hide: reads[i].Hide}, isolation)
+					chunk := newChunk(&p, reads[i].Offset, isolation)
+					chunk.DropsOldTombstones = dropsOldTombstones(resp.Version, p.RecordBatches)
+					chunk.hide, chunk.huge = reads[i].Hide, c.HugeRecords
+					chunk.fetch = func(ctx context.Context, offset int64) Fetched {
+						next := Read{Ref: refs[i], Offset: offset, Epoch: reads[i].Epoch, Hide: reads[i].Hide}
+						return c.fetchWithinQuota(ctx, next, isolation)
 					}
+					results[i] = Fetched{chunk, kerr.ErrorForCode(p.ErrorCode)}
 					if len(p.RecordBatches) > 0 {
 						c.served.Store(time.Now().UnixNano())
 					}
@@ -112,6 +94,36 @@ func (c *Cluster) Fetch(ctx context.Context, reads []Read, isolation Isolation, 
 		}
 	}
 	return results
+}
+
+// fetchRequest returns the request for the reads with the given indexes, which have the same leader.
+func (c *Cluster) fetchRequest(
+	reads []Read, indexes []int, isolation Isolation, maxBytes int32,
+) (*kmsg.FetchRequest, positions) {
+	req, at := kmsg.NewPtrFetchRequest(), positions{}
+	req.IsolationLevel, req.MaxWaitMillis, req.MaxBytes = int8(isolation), remoteReadMillis, maxBytes
+	req.SessionEpoch = -1 // no fetch session
+	for _, i := range indexes {
+		read := reads[i]
+		p := kmsg.NewFetchRequestTopicPartition()
+		p.Partition, p.FetchOffset, p.PartitionMaxBytes = read.Index, read.Offset, maxBytes
+		if read.Epoch != nil {
+			p.CurrentLeaderEpoch = *read.Epoch
+		}
+		if read.maxBytes > 0 {
+			p.PartitionMaxBytes = min(read.maxBytes, maxBytes)
+		} else if len(indexes) > 1 {
+			p.PartitionMaxBytes /= 2 // so that a response, and the write that follows, can carry several partitions
+		}
+		topic := c.topics[read.Topic]
+		if n := len(req.Topics); n == 0 || req.Topics[n-1].Topic != topic.Name {
+			req.Topics = append(req.Topics, kmsg.FetchRequestTopic{Topic: topic.Name, TopicID: topic.ID})
+		}
+		t := &req.Topics[len(req.Topics)-1]
+		t.Partitions = append(t.Partitions, p)
+		at.add(topic, read.Index, i)
+	}
+	return req, at
 }
 
 // dropsOldTombstones reports whether fetched records lack the protection of KIP-534. It came with Kafka
@@ -137,7 +149,8 @@ func (c *Cluster) pace(resp *kmsg.FetchResponse) error {
 // fetchWithinQuota repeats a fetch for as long as it is throttled.
 func (c *Cluster) fetchWithinQuota(ctx context.Context, read Read, isolation Isolation) (got Fetched) {
 	if err := c.Retry(ctx, func() error {
-		if got = c.Fetch(ctx, []Read{read}, isolation, scanBytes)[0]; errors.Is(got.Err, ErrThrottled) {
+		got = c.Fetch(ctx, []Read{read}, isolation, scanBytes)[0]
+		if errors.Is(got.Err, ErrThrottled) {
 			return got.Err
 		}
 		return nil

@@ -26,7 +26,9 @@ func (c *Cluster) ListGroups(ctx context.Context, m Metadata) (listed kadm.Liste
 			if err == nil {
 				err = kerr.ErrorForCode(resp.ErrorCode)
 				for _, g := range resp.Groups {
-					listed[g.Group] = kadm.ListedGroup{Coordinator: id, Group: g.Group, ProtocolType: g.ProtocolType, State: g.GroupState, GroupType: g.GroupType}
+					listed[g.Group] = kadm.ListedGroup{
+						Coordinator: id, Group: g.Group, ProtocolType: g.ProtocolType, State: g.GroupState, GroupType: g.GroupType,
+					}
 				}
 			}
 			if err != nil {
@@ -44,7 +46,8 @@ func (c *Cluster) addStates(ctx context.Context, listed kadm.ListedGroups) error
 	names := slices.DeleteFunc(listed.Groups(), func(name string) bool { return listed[name].State != "" })
 	for chunk := range slices.Chunk(names, NamesPerRequest) {
 		described, err := c.Admin.DescribeGroups(ctx, chunk...)
-		if err = cmp.Or(err, described.Error()); IsTemporary(err) {
+		err = cmp.Or(err, described.Error())
+		if IsTemporary(err) {
 			return err
 		}
 		for name, d := range described {
@@ -103,22 +106,24 @@ const offsetRequests = 8
 // temporary error.
 func (c *Cluster) fetchOffsets(ctx context.Context, names []string, listed kadm.ListedGroups) (map[string]GroupOffsets, error) {
 	all, left := make(map[string]GroupOffsets, len(names)), slices.Clone(names)
-	if err := c.Retry(ctx, func() (again error) {
+	err := c.Retry(ctx, func() (temporaryErr error) {
 		fetched := c.Admin.FetchManyOffsets(ctx, left...)
-		left = slices.DeleteFunc(left, func(name string) bool {
+		var retry []string
+		for _, name := range left {
 			offsets, err := c.offsetsOf(ctx, name, fetched, IsShare(listed[name]))
-			if err == nil {
-				all[name] = offsets
-			} else {
-				all[name] = GroupOffsets{Err: c.named(WithPermissionHint(err, "DESCRIBE on the group"))}
-				if IsTemporary(err) {
-					again = err
-				}
+			if err != nil {
+				offsets = GroupOffsets{Err: c.named(WithPermissionHint(err, "DESCRIBE on the group"))}
 			}
-			return !IsTemporary(all[name].Err)
-		})
-		return again
-	}); IsFatal(ctx, err) {
+			all[name] = offsets
+			if IsTemporary(err) {
+				retry = append(retry, name)
+				temporaryErr = err
+			}
+		}
+		left = retry
+		return temporaryErr
+	})
+	if IsFatal(ctx, err) {
 		return nil, err
 	}
 	return all, nil
@@ -135,7 +140,8 @@ func (c *Cluster) offsetsOf(ctx context.Context, name string, fetched kadm.Fetch
 		return GroupOffsets{OffsetResponses: got.Fetched}, err
 	}
 	starts, err := c.StartOffsets(ctx, name)
-	return GroupOffsets{OffsetResponses: starts, AlsoCommitted: got.Fetched.Partitions().Topics()}, unlessAbsent(cmp.Or(err, starts.Error()))
+	offsets := GroupOffsets{OffsetResponses: starts, AlsoCommitted: got.Fetched.Partitions().Topics()}
+	return offsets, unlessAbsent(cmp.Or(err, starts.Error()))
 }
 
 // unlessAbsent drops the error for a group that does not exist, and so has no offsets.

@@ -103,7 +103,8 @@ func (c *Cluster) ImportedEnds(ctx context.Context, t Topic) (map[Partition]int6
 			if !exists {
 				epoch.Err = errOmitted
 			}
-			ends[p], err = max(0, epoch.EndOffset), cmp.Or(err, epoch.Err)
+			ends[p] = max(0, epoch.EndOffset)
+			err = cmp.Or(err, epoch.Err)
 		}
 		return err
 	})

@@ -56,13 +56,17 @@ func (c *Cluster) BoundsOrErrors(ctx context.Context, partitions []Partition) (b
 			if err == nil && ends[i].Epoch != stables[i].Epoch {
 				err = kerr.FencedLeaderEpoch
 			}
-			if delete(failed, p); err == nil {
-				bounds[p] = Bounds{starts[i].Offset, stables[i].Offset, max(stables[i].Offset, ends[i].Offset), ends[i].Epoch}
-			} else {
-				failed[p] = c.named(err)
-				if IsTemporary(err) && !errors.Is(err, ErrNoTopic) {
-					temporary, again = append(temporary, p), fmt.Errorf("%s: %w", p, err)
-				}
+			if err == nil {
+				delete(failed, p)
+				lastStable := stables[i].Offset
+				end := max(lastStable, ends[i].Offset) // the last stable offset was read later, and may have passed the end
+				bounds[p] = Bounds{Start: starts[i].Offset, LastStable: lastStable, End: end, LeaderEpoch: ends[i].Epoch}
+				continue
+			}
+			failed[p] = c.named(err)
+			if IsTemporary(err) && !errors.Is(err, ErrNoTopic) {
+				temporary = append(temporary, p)
+				again = fmt.Errorf("%s: %w", p, err)
 			}
 		}
 		left = temporary
@@ -113,7 +117,8 @@ func (c *Cluster) ListOffsets(ctx context.Context, lookups []Lookup, isolation I
 			}
 			p, t := kmsg.NewListOffsetsRequestTopicPartition(), &req.Topics[len(req.Topics)-1]
 			p.Partition, p.Timestamp = l.Index, l.Timestamp
-			t.Partitions, at[l.Partition] = append(t.Partitions, p), i
+			t.Partitions = append(t.Partitions, p)
+			at[l.Partition] = i
 		}
 		resp, err := req.RequestWith(ctx, c.broker(leader))
 		if err != nil {

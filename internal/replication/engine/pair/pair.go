@@ -178,7 +178,8 @@ func (p *Pair) Open(ctx context.Context) (source, target cluster.Metadata, err e
 // ReadSource reads the source's metadata. It retries.
 func (p *Pair) ReadSource(ctx context.Context) (source cluster.Metadata, err error) {
 	err = p.Source.Retry(ctx, func() (err error) {
-		if source, err = p.Source.Metadata(ctx); err == nil && source.ID == "" && p.State().Claim.SourceClusterID != "" {
+		source, err = p.Source.Metadata(ctx)
+		if err == nil && source.ID == "" && p.State().Claim.SourceClusterID != "" {
 			return fmt.Errorf("the metadata lacks the cluster ID: %w", cluster.ErrAgain)
 		}
 		return err
@@ -269,7 +270,9 @@ const (
 
 // Offsets returns the migration's mode. The first run chooses it.
 func (p *Pair) Offsets() Offsets {
-	if s := p.State(); s.Claim.SameOffsets || !s.Started() && p.Options.Offsets == Same {
+	s := p.State()
+	willChooseSame := !s.Started() && p.Options.Offsets == Same
+	if s.Claim.SameOffsets || willChooseSame {
 		return Same
 	}
 	return Translated

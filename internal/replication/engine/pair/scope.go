@@ -92,9 +92,8 @@ func (s Scope) CoversTopic(t cluster.Topic) bool {
 	if s.earlier[t.Name] != nil {
 		return true
 	}
-	if s.system(t.Name) && !slices.ContainsFunc(s.TopicPatterns, func(pattern string) bool {
-		return strings.HasPrefix(pattern, SystemPrefix) && Match(pattern, t.Name)
-	}) {
+	selectsOnPurpose := func(pattern string) bool { return strings.HasPrefix(pattern, SystemPrefix) && Match(pattern, t.Name) }
+	if s.system(t.Name) && !slices.ContainsFunc(s.TopicPatterns, selectsOnPurpose) {
 		return false
 	}
 	return Selected(s.TopicPatterns, s.ExcludeTopics, t.Name)

@@ -40,7 +40,8 @@ func topicOperations(ctx context.Context, c *cluster.Cluster, names []string) (m
 		req := kmsg.NewPtrMetadataRequest()
 		req.IncludeTopicAuthorizedOperations = true
 		for _, name := range chunk {
-			req.Topics, all[name] = append(req.Topics, kmsg.MetadataRequestTopic{Topic: &name}), unknownOperations
+			req.Topics = append(req.Topics, kmsg.MetadataRequestTopic{Topic: &name})
+			all[name] = unknownOperations
 		}
 		if err := c.Retry(ctx, func() error {
 			resp, err := req.RequestWith(ctx, c.Client)

@@ -109,13 +109,9 @@ func Make(ctx context.Context, sides *pair.Pair, scanAll bool) (plan *Plan, err 
 func (p *planner) topics(ctx context.Context, plan *Plan) error {
 	sizes := p.Source.Storage(ctx, nil)
 	for i, t := range p.snapshot.Topics {
-		planned := PlannedTopic{Name: t.Name, Action: "resume", Partitions: t.Source.Value.PartitionCount(), Offsets: t.Lag(), TargetBytes: -1, Configs: cluster.Configs{}}
-		for _, name := range t.Source.Value.Partitions() {
-			if size, known := sizes[name]; known && planned.Bytes >= 0 {
-				planned.Bytes += size.Bytes
-			} else {
-				planned.Bytes = -1
-			}
+		planned := PlannedTopic{
+			Name: t.Name, Action: "resume", Partitions: t.Source.Value.PartitionCount(), Offsets: t.Lag(),
+			Bytes: totalBytes(t.Source.Value, sizes), TargetBytes: -1, Configs: cluster.Configs{},
 		}
 		switch {
 		case p.denied[t.Name] || slices.ContainsFunc(p.verdict.Topics[i].Problems, blocks):
@@ -140,18 +136,38 @@ func (p *planner) topics(ctx context.Context, plan *Plan) error {
 	if free := p.profile.FreeBytes; p.profile.Brokers == 1 && free > 0 && needed > free {
 		p.findings.Add(assess.Warning, "topics", "they will take about %d bytes, but the target has only %d free", needed, free)
 	}
-	for name, t := range p.snapshot.SourceMetadata.Topics {
-		if strings.HasPrefix(name, pair.SystemPrefix) && !t.Internal && name != pair.DefaultStateTopic && name != p.Options.StateTopic &&
-			!p.snapshot.Scope.CoversTopic(t) && pair.Selected(p.snapshot.Scope.TopicPatterns, p.snapshot.Scope.ExcludeTopics, name) {
-			p.findings.Add(assess.Warning, name, "not copied, because its name begins with %s; name it in --topics to copy it", pair.SystemPrefix)
-		}
-	}
+	p.warnOfSystemTopics()
 	for _, t := range plan.Topics {
 		if t.Format != "" {
 			p.findings.Add(assess.Warning, "topics", "%s", formatNotes[t.Format])
 		}
 	}
 	return nil
+}
+
+// totalBytes returns the size of a topic, or -1 if that of a partition is unknown.
+func totalBytes(topic cluster.Topic, sizes map[cluster.Partition]cluster.Stored) (total int64) {
+	for _, name := range topic.Partitions() {
+		size, known := sizes[name]
+		if !known {
+			return -1
+		}
+		total += size.Bytes
+	}
+	return total
+}
+
+// warnOfSystemTopics names the topics that the patterns select, and that are left out only because of their prefix.
+func (p *planner) warnOfSystemTopics() {
+	scope := p.snapshot.Scope
+	for name, t := range p.snapshot.SourceMetadata.Topics {
+		needsNoCopy := t.Internal || name == pair.DefaultStateTopic || name == p.Options.StateTopic
+		selectedButLeftOut := pair.Selected(scope.TopicPatterns, scope.ExcludeTopics, name) && !scope.CoversTopic(t)
+		if strings.HasPrefix(name, pair.SystemPrefix) && selectedButLeftOut && !needsNoCopy {
+			p.findings.Add(assess.Warning, name,
+				"not copied, because its name begins with %s; name it in --topics to copy it", pair.SystemPrefix)
+		}
+	}
 }
 
 // estimateSizes sets the TargetBytes of the topics that are not blocked, and returns their sum.
@@ -227,9 +243,10 @@ func (p *planner) check(ctx context.Context, t *observe.Topic, planned *PlannedT
 	if n := t.Target.Value.PartitionCount(); n > planned.Partitions {
 		p.findings.Add(assess.Warning, t.Name, "the target topic has %d partitions, not %d, so producers will map keys to other partitions", n, planned.Partitions)
 	}
-	source, partitionBytes := t.SourceConfigs.Value.Effective, planned.Bytes/int64(max(1, planned.Partitions))
-	if limit := source.Retention("retention.bytes"); limit >= 0 && (byRecord || partitionBytes > limit && (!p.SameOffsets() || p.profile.Iggy || partitionBytes > source.Int("segment.bytes"))) {
-		p.findings.Add(assess.Warning, t.Name, "the records may take more than retention.bytes=%d on the target; finish then refuses until you raise it on the source, or use --accept retention", limit)
+	source := t.SourceConfigs.Value.Effective
+	if p.mayExceedRetentionBytes(source, planned) {
+		p.findings.Add(assess.Warning, t.Name, "the records may take more than retention.bytes=%d on the target; "+
+			"finish then refuses until you raise it on the source, or use --accept retention", source.Retention("retention.bytes"))
 	}
 	if slices.ContainsFunc(t.Partitions, (*observe.Partition).HasOpenTransaction) {
 		p.findings.Add(assess.Warning, t.Name, "a transaction is open; the records from its start on are copied once it has ended")
@@ -242,6 +259,21 @@ func (p *planner) check(ctx context.Context, t *observe.Topic, planned *PlannedT
 		return p.scan(ctx, t, byRecord)
 	}
 	return nil
+}
+
+// mayExceedRetentionBytes reports whether the source's retention.bytes may delete copied records on the target.
+func (p *planner) mayExceedRetentionBytes(source cluster.Configs, planned *PlannedTopic) bool {
+	limit := source.Retention("retention.bytes")
+	if limit < 0 {
+		return false
+	}
+	if planned.Format == topicconfig.FormatRecord { // it does not compress, so the source's size is no guide
+		return true
+	}
+	partitionBytes := planned.Bytes / int64(max(1, planned.Partitions))
+	// Retention never deletes a mirror's only segment, except on Iggy, which deletes single records.
+	keptAsOnlySegment := p.SameOffsets() && !p.profile.Iggy && partitionBytes <= source.Int("segment.bytes")
+	return partitionBytes > limit && !keptAsOnlySegment
 }
 
 // takesEffect is false for a topic config that the target is known to store without acting on it.
@@ -269,7 +301,8 @@ func (p *planner) scan(ctx context.Context, t *observe.Topic, byRecord bool) err
 		read := cluster.Read{Ref: partition.SourceRef(), Offset: partition.SourcePosition()}
 		if err := p.Source.Scan(ctx, read, partition.SourceBounds.Value.LastStable, cluster.Committed, func(r *cluster.Record) bool {
 			if r.Size() > p.recordLimit() {
-				if oversized++; oversized == 1 {
+				oversized++
+				if oversized == 1 {
 					first = r.Offset
 				}
 			}
@@ -381,7 +414,8 @@ func (p *planner) users(ctx context.Context, _ *Plan) error {
 			missing = append(missing, name)
 		}
 	}
-	if slices.Sort(missing); len(missing) > 0 {
+	slices.Sort(missing)
+	if len(missing) > 0 {
 		p.findings.Add(assess.Warning, "users", "SCRAM passwords cannot be read; create these users on the target: %s", strings.Join(missing, ", "))
 	}
 	return ctx.Err()

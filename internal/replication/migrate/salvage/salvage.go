@@ -60,7 +60,8 @@ type saver struct {
 // Save passes each record that the target never got to write. The result is nil if it could not start.
 func Save(ctx context.Context, p *pair.Pair, write Writer) (*Result, error) {
 	source, _, err := p.Open(ctx)
-	if err = cmp.Or(err, p.RequireStarted(), p.RequireTopics(source)); err != nil {
+	err = cmp.Or(err, p.RequireStarted(), p.RequireTopics(source))
+	if err != nil {
 		return nil, err
 	}
 	if !p.SameOffsets() {
@@ -74,7 +75,9 @@ func Save(ctx context.Context, p *pair.Pair, write Writer) (*Result, error) {
 	if before.TopicsDeniedErr != nil {
 		return nil, pair.ErrNoTopics
 	}
-	s := &saver{write: write, Comparer: observe.Comparer{Source: p.Source.WithRetryLimit(observe.CommandRetries), Target: p.Target.WithRetryLimit(observe.CommandRetries)}}
+	s := &saver{write: write, Comparer: observe.Comparer{
+		Source: p.Source.WithRetryLimit(observe.CommandRetries), Target: p.Target.WithRetryLimit(observe.CommandRetries),
+	}}
 	result := &Result{Topics: []Topic{}, LeftOut: before.Scope.Exclusions(before.SourceMetadata, p.Options)}
 	if err := s.compareTails(ctx, before); err != nil {
 		return nil, err
@@ -90,7 +93,8 @@ func Save(ctx context.Context, p *pair.Pair, write Writer) (*Result, error) {
 		return nil, err
 	}
 	s.reportWrites(before, after)
-	if result.Findings = s.findings.Sorted(); assess.HasErrors(result.Findings) {
+	result.Findings = s.findings.Sorted()
+	if assess.HasErrors(result.Findings) {
 		err = ErrIncomplete
 	}
 	return result, err
@@ -108,8 +112,12 @@ func (s *saver) compareTails(ctx context.Context, snapshot *observe.Snapshot) er
 			if copied == nil || !t.KnownOnBothSides() || !isListed(p) {
 				continue
 			}
-			if bounds.LastStable >= min(copied.TargetEnd, bounds.End) && p.Topic.Stored.Notes[state.MismatchNote(p.Name.Index)] == "" {
-				partition := observe.CopiedPartition{Source: p.SourceRef(), Target: p.TargetRef(), Stored: copied, IsMirror: true, CompactedBelow: p.CompactedBelow()}
+			copiedRangeIsStable := bounds.LastStable >= min(copied.TargetEnd, bounds.End)
+			knownToDiffer := t.Stored.Notes[state.MismatchNote(p.Name.Index)] != ""
+			if copiedRangeIsStable && !knownToDiffer {
+				partition := observe.CopiedPartition{
+					Source: p.SourceRef(), Target: p.TargetRef(), Stored: copied, IsMirror: true, CompactedBelow: p.CompactedBelow(),
+				}
 				s.tails[p] = &observe.Tail{CopiedPartition: partition, SourceBounds: bounds}
 				inOrder = append(inOrder, s.tails[p])
 			}
@@ -151,7 +159,8 @@ func (s *saver) partition(ctx context.Context, p *observe.Partition) error {
 	}
 	save := func(r *cluster.Record) bool {
 		if s.failed == nil {
-			s.records, s.failed = s.records+1, s.write(p.Name, r)
+			s.records++
+			s.failed = s.write(p.Name, r)
 		}
 		return s.failed == nil
 	}

@@ -23,7 +23,8 @@ func (c *comparison) runMirror(ctx context.Context) error {
 	// key. That explanation holds only if the source has a later record with the same key, which removes the entry.
 	missing := map[xxh3.Uint128]int64{}
 	for (c.source.Record != nil || c.target.Record != nil) && c.source.err == nil && c.target.err == nil {
-		if c.compared.Add(1); c.source.Record == nil || c.target.before(c.source.Offset) {
+		c.compared.Add(1)
+		if c.source.Record == nil || c.target.before(c.source.Offset) {
 			c.onlyOnTarget(ctx)
 			c.target.advance()
 			continue
@@ -44,11 +45,13 @@ func (c *comparison) runMirror(ctx context.Context) error {
 				c.Equal++
 			}
 			c.target.advance()
-		case !c.target.removed(ctx, offset), !c.finished && offset < c.target.start && !c.source.deleted(ctx, offset):
+		case !c.explainsAbsenceOnMirror(ctx, offset):
 			c.note("offset %d is missing on the target", offset)
 		default:
 			c.SourceOnly++
-			if !c.finished && offset >= c.target.start && c.source.Value != nil && len(missing) < maxMissingKeys {
+			// Within the log of an unpromoted mirror, only a later record of the source can have replaced a value.
+			needsLaterRecord := !c.finished && offset >= c.target.start && c.source.Value != nil
+			if needsLaterRecord && len(missing) < maxMissingKeys {
 				missing[xxh3.Hash128(c.source.Key)] = offset
 			}
 		}
@@ -65,6 +68,16 @@ func (c *comparison) runMirror(ctx context.Context) error {
 		c.note("the copy ends at offset %d, and the source's log at %d", min(c.state.TargetEnd, c.target.end), c.source.end)
 	}
 	return nil
+}
+
+// explainsAbsenceOnMirror reports whether compaction or retention explains why the mirror lacks the source's record at
+// an offset. Until its promotion a mirror has no retention of its own, and may delete only what the source has deleted.
+func (c *comparison) explainsAbsenceOnMirror(ctx context.Context, offset int64) bool {
+	if !c.target.removed(ctx, offset) {
+		return false
+	}
+	deletedBeforePromotion := !c.finished && offset < c.target.start
+	return !deletedBeforePromotion || c.source.deleted(ctx, offset)
 }
 
 // onlyOnTarget counts the target's record, at whose offset the source has none.

@@ -64,7 +64,8 @@ var ErrDifferent = errors.New("the target differs from the source")
 // through the offset map if offsets are translated. It counts them in compared as it goes, for a progress display.
 func Verify(ctx context.Context, p *pair.Pair, compared *atomic.Int64) (*Verification, error) {
 	source, _, err := p.Open(ctx)
-	if err = cmp.Or(err, p.RequireStarted(), p.RequireTopics(source)); err != nil {
+	err = cmp.Or(err, p.RequireStarted(), p.RequireTopics(source))
+	if err != nil {
 		return nil, err
 	}
 	s, err := observe.New(p, observe.CommandRetries).Snapshot(ctx, p.RunsScope())
@@ -86,7 +87,8 @@ func Verify(ctx context.Context, p *pair.Pair, compared *atomic.Int64) (*Verific
 		if err != nil {
 			return nil, err
 		}
-		result.Topics, result.Equal = append(result.Topics, verified), result.Equal && verified.Different == 0
+		result.Topics = append(result.Topics, verified)
+		result.Equal = result.Equal && verified.Different == 0
 	}
 	if !result.Equal {
 		return result, ErrDifferent
@@ -98,13 +100,11 @@ func Verify(ctx context.Context, p *pair.Pair, compared *atomic.Int64) (*Verific
 func verifyTopic(ctx context.Context, sides *pair.Pair, t *observe.Topic, verdict assess.Topic, compared *atomic.Int64) (VerifiedTopic, error) {
 	v := VerifiedTopic{Name: t.Name, Examples: []string{}}
 	for _, p := range verdict.Problems {
-		// The comparison decides whether an unfinished topic is stale, and names the records that it lacks.
-		decided := p.Kind == assess.Stale && !t.Finished() || p.Kind == assess.Diverged && !t.RecreatedOnSource()
-		if p.Severity == assess.Error && !decided || p.Kind == assess.TransactionOpen || p.Kind == assess.Stale && t.Finished() {
+		if countsAsDifference(p, t) {
 			v.differ("%s", p.MessageWithPartition())
 		}
 	}
-	if !assess.Copyable(t) || !t.SourceConfigs.Known() && !t.Finished() {
+	if !assess.Copyable(t) || (!t.SourceConfigs.Known() && !t.Finished()) {
 		return v, nil
 	}
 	if t.Stored == nil {
@@ -113,7 +113,8 @@ func verifyTopic(ctx context.Context, sides *pair.Pair, t *observe.Topic, verdic
 	}
 	onSource := t.SourceConfigs.Value.Effective
 	onTarget, err := sides.Target.DescribeTopic(ctx, t.Name)
-	if err = cmp.Or(err, t.SourceConfigs.Err); err != nil {
+	err = cmp.Or(err, t.SourceConfigs.Err)
+	if err != nil {
 		return v, err
 	}
 	for _, partition := range t.Partitions {
@@ -133,13 +134,16 @@ func verifyTopic(ctx context.Context, sides *pair.Pair, t *observe.Topic, verdic
 		}
 		c := comparison{
 			VerifiedTopic: &v, name: name, state: p, finished: t.Stored.Finished, compared: compared,
-			source: &cursor{cluster: sides.Source, ref: partition.SourceRef(), start: from.Start, end: from.LastStable, compacts: onSource.Compacts(), deletes: onSource.Deletes()},
+			source: &cursor{
+				cluster: sides.Source, ref: partition.SourceRef(), start: from.Start, end: from.LastStable,
+				compacts: onSource.Compacts(), deletes: onSource.Deletes(), compactedBelow: partition.CompactedBelow(),
+			},
 			target: &cursor{
 				cluster: sides.Target, ref: partition.TargetRef(), start: now[name].Start,
-				end: min(now[name].End, max(partition.TargetBounds.Value.End, p.TargetEnd)), compacts: onTarget.Effective.Compacts(), deletes: onTarget.Effective.Deletes(),
+				end:      min(now[name].End, max(partition.TargetBounds.Value.End, p.TargetEnd)),
+				compacts: onTarget.Effective.Compacts(), deletes: onTarget.Effective.Deletes(),
 			},
 		}
-		c.source.compactedBelow = partition.CompactedBelow()
 		if sides.SameOffsets() {
 			c.target.compactedBelow = t.Stored.CompactedBelow(name.Index)
 			err = c.runMirror(ctx)
@@ -154,6 +158,19 @@ func verifyTopic(ctx context.Context, sides *pair.Pair, t *observe.Topic, verdic
 		}
 	}
 	return v, nil
+}
+
+// countsAsDifference reports whether one of the verdict's problems makes a topic differ, whatever its records are.
+func countsAsDifference(p assess.Problem, t *observe.Topic) bool {
+	switch {
+	case p.Kind == assess.TransactionOpen:
+		return true
+	case p.Kind == assess.Stale:
+		return t.Finished() // before that, the comparison decides whether the topic is stale
+	case p.Kind == assess.Diverged && !t.RecreatedOnSource():
+		return false // the comparison names the records that the topic lacks
+	}
+	return p.Severity == assess.Error
 }
 
 // keys reports the keys that the source has deleted, and that the target still has. The comparison of records cannot
@@ -216,7 +233,8 @@ func (r *cursor) removed(ctx context.Context, offset int64) bool {
 func (r *cursor) deleted(ctx context.Context, offset int64) bool {
 	if offset >= r.start && !r.fresh {
 		bounds, err := r.cluster.Bounds(ctx, []cluster.Partition{r.ref.Partition})
-		r.start, r.fresh, r.err = bounds[r.ref.Partition].Start, true, cmp.Or(r.err, err)
+		r.start, r.fresh = bounds[r.ref.Partition].Start, true
+		r.err = cmp.Or(r.err, err)
 	}
 	return offset < r.start
 }
@@ -302,7 +320,8 @@ func (c *comparison) span(ctx context.Context, s state.Span) bool {
 		if onTarget {
 			c.target.advance()
 		}
-		if c.compared.Add(1); c.source.err != nil || c.target.err != nil {
+		c.compared.Add(1)
+		if c.source.err != nil || c.target.err != nil {
 			return false
 		}
 	}
@@ -312,7 +331,10 @@ func (c *comparison) span(ctx context.Context, s state.Span) bool {
 // mustRemain reports whether the copy of the source's current record cannot have been compacted away, because it is the
 // last record of the target's log and is no tombstone. It is false if retention has deleted the copy.
 func (c *comparison) mustRemain(target int64) bool {
-	return c.target.compacts && target == c.target.end-1 && c.source.Value != nil && !(c.target.deletes && target < c.target.start)
+	isLast := target == c.target.end-1
+	isTombstone := c.source.Value == nil
+	deletedByRetention := c.target.deletes && target < c.target.start
+	return c.target.compacts && isLast && !isTombstone && !deletedByRetention
 }
 
 // difference names what differs between a record and its copy, or is empty.
