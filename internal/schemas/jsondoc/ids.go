@@ -96,7 +96,7 @@ type idIndex struct {
 	underURNs, misread []idUse
 }
 
-// idUse is a keyword that declares an ID, or refers to one.
+// idUse is one occurrence of an ID or a reference: schema[keyword] resolves to id.
 type idUse struct {
 	id      url.URL
 	schema  map[string]any
@@ -104,7 +104,6 @@ type idUse struct {
 }
 
 type declaredID struct {
-	// idUse is one occurrence of an ID or a reference: schema[keyword] resolves to id.
 	idUse
 	// anchor is set for an ID of the form URL#name whose URL is that of the enclosing schema. It is the name, and id is
 	// the URL alone.

@@ -42,8 +42,6 @@ import (
 // the start of its backend, then serves no registry.
 var Module = fx.Module("registry",
 	fx.Provide(
-		// provide decides whether the registry is on, and returns a nil *schemas.Local if it is not. It must not depend
-		// on the backend: a plugin may use the registry and also decorate the backend, which would be a cycle.
 		provide,
 		fx.Annotate(guardTopic, fx.ParamTags("", "", `optional:"true"`), fx.ResultTags(chain.Tag)),
 		func() devmode.DefaultOut {
@@ -66,6 +64,18 @@ const (
 // Idle keeps the registry from listening and from writing, while a command has opened the store.
 type Idle bool
 
+// standbyBackend is a backend that can be the standby of another gateway. The Iggy backend is one.
+type standbyBackend interface {
+	// Following reports whether the backend is a standby that keeps up with the active gateway.
+	Following() bool
+}
+
+// leasedBackend is a backend that serves only while it has a lease. The Iggy backend is one.
+type leasedBackend interface {
+	// LeaseLost reports whether the backend had the lease, and has lost it.
+	LeaseLost() bool
+}
+
 type settings struct {
 	fx.In
 	Config   Config          `optional:"true"`
@@ -79,8 +89,19 @@ type settings struct {
 	Log      *zap.Logger
 }
 
-// provide decides whether the registry is on. It must not depend on the backend, because plugins
-// that use the registry may decorate that.
+// bindDefault opens the registry's socket, unless another listener of the gateway is configured for its address. The
+// socket stays open, because the decision to turn the registry on cannot be undone if the port is taken later.
+func (s settings) bindDefault(l *Listener) error {
+	conflicts := func(kafka server.NamedListener) bool { return server.AddressesConflict(s.Config.Listen, kafka.Listen) }
+	if server.AddressesConflict(s.Config.Listen, s.Admin.Listen) || slices.ContainsFunc(s.Server.All(), conflicts) {
+		return errors.New("another listener of the gateway has it")
+	}
+	_, err := l.bind(context.Background())
+	return err
+}
+
+// provide decides whether the registry is on, and returns a nil *schemas.Local if it is not. It must not depend on the
+// backend: a plugin may use the registry and also decorate the backend, which would be a cycle.
 func provide(s settings, lifecycle fx.Lifecycle) (*Listener, *schemas.Local) {
 	l := &Listener{
 		endpoint: cmp.Or(s.Endpoint, new(Endpoint)),
@@ -98,12 +119,7 @@ func provide(s settings, lifecycle fx.Lifecycle) (*Listener, *schemas.Local) {
 	// Development mode has turned the registry on by default. If its port is taken, another registry may be running
 	// there, and may need to write to the topic. This one then stays off, and does not guard the topic.
 	if s.Dev.Changed(listenKey) && !bool(s.Idle) {
-		err := errors.New("another listener of the gateway has it")
-		if !server.AddressesConflict(s.Config.Listen, s.Admin.Listen) &&
-			!slices.ContainsFunc(s.Server.All(), func(kafka server.NamedListener) bool { return server.AddressesConflict(s.Config.Listen, kafka.Listen) }) {
-			_, err = l.bind(context.Background()) // the socket is kept, because the decision cannot be undone
-		}
-		if err != nil {
+		if err := s.bindDefault(l); err != nil {
 			l.log.Warn("the schema registry stays off, because its port is not available", zap.Error(err))
 			return l, nil
 		}
@@ -181,7 +197,7 @@ func attach(p params) error {
 			return err
 		}, func() error { return files.Close() }))
 	}
-	if standby, ok := backend.As[interface{ Following() bool }](p.Backend); ok {
+	if standby, ok := backend.As[standbyBackend](p.Backend); ok {
 		l.endpoint.closeOnStandby(standby.Following)
 	}
 	background := tasks.New()
@@ -213,7 +229,7 @@ func attach(p params) error {
 
 // rejoins reports whether the graph is stopping because another one will take over its Endpoint.
 func (p params) rejoins() bool {
-	leased, ok := backend.As[interface{ LeaseLost() bool }](p.Backend)
+	leased, ok := backend.As[leasedBackend](p.Backend)
 	return p.Settings.Endpoint != nil && ok && leased.LeaseLost()
 }
 
@@ -233,9 +249,10 @@ func keepCurrent(ctx context.Context, state *store.Store, log *zap.Logger) {
 // password or a token, and policy fails if the gateway accepts neither.
 func (p params) policy() (policy, error) {
 	access, listeners := policy{sasl: p.Sasl, authorizer: p.Authorizer, audit: p.Audit}, p.Settings.Server.All()
-	if !slices.ContainsFunc(listeners, func(l server.NamedListener) bool {
+	canAuthenticate := func(l server.NamedListener) bool {
 		return l.Protocol != server.Plaintext && (l.Protocol != "SSL" || cmp.Or(l.ClientAuth, p.TLS.ClientAuth, "none") != "none")
-	}) {
+	}
+	if !slices.ContainsFunc(listeners, canAuthenticate) {
 		return access, nil
 	}
 	if p.Sasl != nil {

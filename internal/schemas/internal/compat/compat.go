@@ -39,8 +39,7 @@ func (b *Budget) Leave() { b.depth-- }
 // Conflict is why a reader cannot read a writer's data: either a reason, or a conflict within a field.
 type Conflict struct {
 	reason, field string
-	// In returns a conflict that says that c lies within a field. It returns nil if c is nil.
-	Inner *Conflict
+	Inner         *Conflict
 }
 
 // Conflictf returns a conflict with a formatted reason.
@@ -48,7 +47,7 @@ func Conflictf(format string, args ...any) *Conflict {
 	return &Conflict{reason: fmt.Sprintf(format, args...)}
 }
 
-// In returns the conflict as seen from outside the field, or nil for nil.
+// In returns a conflict that says that c lies within a field. It returns nil if c is nil.
 func (c *Conflict) In(field string) *Conflict {
 	if c == nil {
 		return nil

@@ -54,7 +54,6 @@ type jsonComparison struct {
 	*compat.Budget
 	pairs compat.Verdicts[string] // the results of accepts
 	parts jsonEquality
-	// enum returns the valueKey of each value of an enum, as a set.
 	enums map[*jsonschema.Enum]map[string]bool
 }
 
@@ -266,6 +265,7 @@ func (c *jsonComparison) holdsValues(r *jsonschema.Schema, w jsonCase) *compat.C
 	return nil
 }
 
+// enum returns the valueKey of each value of an enum, as a set.
 func (c *jsonComparison) enum(e *jsonschema.Enum) map[string]bool {
 	if c.enums == nil {
 		c.enums = map[*jsonschema.Enum]map[string]bool{}

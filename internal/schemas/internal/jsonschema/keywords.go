@@ -22,58 +22,100 @@ func stricter(keyword string) *compat.Conflict {
 // holdsRange compares a pair of keywords such as minLength and maxLength.
 func holdsRange(name string, r *jsonschema.Schema, w jsonCase, bounds func(*jsonschema.Schema) (least, most *int)) *compat.Conflict {
 	least, most := bounds(r)
-	if least != nil && *least > 0 && !w.some(func(s *jsonschema.Schema) bool { own, _ := bounds(s); return own != nil && *own >= *least }) {
+	ensuresLeast := func(s *jsonschema.Schema) bool {
+		own, _ := bounds(s)
+		return own != nil && *own >= *least
+	}
+	if least != nil && *least > 0 && !w.some(ensuresLeast) {
 		return stricter("min" + name)
 	}
-	if most != nil && !w.some(func(s *jsonschema.Schema) bool { _, own := bounds(s); return own != nil && *own <= *most }) {
+	ensuresMost := func(s *jsonschema.Schema) bool {
+		_, own := bounds(s)
+		return own != nil && *own <= *most
+	}
+	if most != nil && !w.some(ensuresMost) {
 		return stricter("max" + name)
 	}
 	return nil
 }
 
 func (c *jsonComparison) holdsString(r *jsonschema.Schema, w jsonCase) *compat.Conflict {
-	if r.Pattern != nil && !w.some(func(s *jsonschema.Schema) bool { return s.Pattern != nil && s.Pattern.String() == r.Pattern.String() }) {
-		match := false
-		if w.value != nil {
-			match, _ = c.matches(r.Pattern, (*w.value).(string))
-		}
-		if !match {
-			return compat.Conflictf("the writer lacks the reader's pattern %.100q", r.Pattern)
-		}
+	if r.Pattern != nil && !c.ensuresPattern(w, r.Pattern) {
+		return compat.Conflictf("the writer lacks the reader's pattern %.100q", r.Pattern)
 	}
-	// Up to draft 7, validators may enforce a format. Later drafts leave it nil.
-	if r.Format != nil && !w.some(func(s *jsonschema.Schema) bool { return s.Format != nil && s.Format.Name == r.Format.Name }) {
+	// Up to draft 7, validators may enforce a format. For later drafts, the library leaves Format nil.
+	hasSameFormat := func(s *jsonschema.Schema) bool { return s.Format != nil && s.Format.Name == r.Format.Name }
+	if r.Format != nil && !w.some(hasSameFormat) {
 		return compat.Conflictf("the writer lacks the reader's format %s", r.Format.Name)
 	}
 	return holdsRange("Length", r, w, func(s *jsonschema.Schema) (_, _ *int) { return s.MinLength, s.MaxLength })
 }
 
+// ensuresPattern reports whether the writer's strings are known to match a pattern: either the writer has the same
+// pattern, or the case is a single string that matches.
+func (c *jsonComparison) ensuresPattern(w jsonCase, re jsonschema.Regexp) bool {
+	if w.some(func(s *jsonschema.Schema) bool { return s.Pattern != nil && s.Pattern.String() == re.String() }) {
+		return true
+	}
+	if w.value == nil {
+		return false
+	}
+	match, _ := c.matches(re, (*w.value).(string))
+	return match
+}
+
+// numberBound is the lower or the upper bound of a number.
+type numberBound struct {
+	keyword string
+	// inward is the result of Cmp for a number that lies inside the bound: 1 for a minimum, and -1 for a maximum.
+	inward int
+	limits func(*jsonschema.Schema) (inclusive, exclusive *big.Rat)
+}
+
+var numberBounds = []numberBound{
+	{"minimum", 1, func(s *jsonschema.Schema) (_, _ *big.Rat) { return s.Minimum, s.ExclusiveMinimum }},
+	{"maximum", -1, func(s *jsonschema.Schema) (_, _ *big.Rat) { return s.Maximum, s.ExclusiveMaximum }},
+}
+
+// holds reports whether the writer's numbers stay inside both the inclusive and the exclusive limit of r.
+func (b numberBound) holds(r *jsonschema.Schema, w jsonCase) bool {
+	inclusive, exclusive := b.limits(r)
+	return b.ensures(w, inclusive, true) && b.ensures(w, exclusive, false)
+}
+
+// ensures reports whether the writer's numbers stay inside a limit, which may be nil. mayEqual allows the limit itself.
+func (b numberBound) ensures(w jsonCase, limit *big.Rat, mayEqual bool) bool {
+	if limit == nil {
+		return true
+	}
+	isInside := func(n *big.Rat) bool { return n != nil && n.Cmp(limit) == b.inward }
+	isAtLimit := func(n *big.Rat) bool { return n != nil && n.Cmp(limit) == 0 }
+	return w.some(func(s *jsonschema.Schema) bool {
+		inclusive, exclusive := b.limits(s)
+		return isInside(inclusive) || isInside(exclusive) || isAtLimit(exclusive) || mayEqual && isAtLimit(inclusive)
+	})
+}
+
 func holdsNumber(r *jsonschema.Schema, w jsonCase) *compat.Conflict {
-	for _, side := range []struct {
-		keyword string
-		sign    int
-		bounds  func(*jsonschema.Schema) (inclusive, exclusive *big.Rat)
-	}{
-		{"minimum", 1, func(s *jsonschema.Schema) (_, _ *big.Rat) { return s.Minimum, s.ExclusiveMinimum }},
-		{"maximum", -1, func(s *jsonschema.Schema) (_, _ *big.Rat) { return s.Maximum, s.ExclusiveMaximum }},
-	} {
-		// within reports whether the writer's numbers stay inside a limit. margin is 1 if they must not touch it.
-		within := func(limit *big.Rat, margin int) bool {
-			return limit == nil || w.some(func(s *jsonschema.Schema) bool {
-				inclusive, exclusive := side.bounds(s)
-				return inclusive != nil && side.sign*inclusive.Cmp(limit) >= margin || exclusive != nil && side.sign*exclusive.Cmp(limit) >= 0
-			})
-		}
-		if inclusive, exclusive := side.bounds(r); !within(inclusive, 0) || !within(exclusive, 1) {
-			return stricter(side.keyword)
+	for _, bound := range numberBounds {
+		if !bound.holds(r, w) {
+			return stricter(bound.keyword)
 		}
 	}
-	divides := func(n *big.Rat) bool { return n != nil && new(big.Rat).Quo(n, r.MultipleOf).IsInt() }
-	if r.MultipleOf == nil || r.MultipleOf.Sign() == 0 || w.kind == "integer" && divides(big.NewRat(1, 1)) ||
-		w.some(func(s *jsonschema.Schema) bool { return divides(s.MultipleOf) }) {
-		return nil
+	if r.MultipleOf != nil && r.MultipleOf.Sign() != 0 && !ensuresMultiple(w, r.MultipleOf) {
+		return stricter("multipleOf")
 	}
-	return stricter("multipleOf")
+	return nil
+}
+
+// ensuresMultiple reports whether the writer's numbers are known to be multiples of factor. Multiples of 6 are
+// multiples of 3, and integers are multiples of 0.5.
+func ensuresMultiple(w jsonCase, factor *big.Rat) bool {
+	isMultiple := func(n *big.Rat) bool { return n != nil && new(big.Rat).Quo(n, factor).IsInt() }
+	if w.kind == "integer" && isMultiple(big.NewRat(1, 1)) {
+		return true
+	}
+	return w.some(func(s *jsonschema.Schema) bool { return isMultiple(s.MultipleOf) })
 }
 
 // subschema converts a keyword that is absent, a boolean or a schema.
@@ -114,40 +156,84 @@ func item(s *jsonschema.Schema, i int) *jsonschema.Schema {
 }
 
 func (c *jsonComparison) holdsArray(r *jsonschema.Schema, w jsonCase) *compat.Conflict {
-	positions := 0
+	if found := c.holdsItems(r, w); found != nil {
+		return found
+	}
+	isUnique := func(s *jsonschema.Schema) bool { return s.UniqueItems }
+	if r.UniqueItems && !w.some(isUnique) && !w.hasAtMostItems(1) {
+		return stricter("uniqueItems")
+	}
+	if r.Contains != nil && !w.some(func(s *jsonschema.Schema) bool { return c.ensuresContains(s, r) }) {
+		return stricter("contains")
+	}
+	// If r has a schema for the remaining items, holdsItems has checked them all.
+	_, rest := items(r)
+	checksUnevaluated := rest == nil && r.UnevaluatedItems != nil
+	if checksUnevaluated && !w.some(func(s *jsonschema.Schema) bool { return c.ensuresUnevaluatedItems(s, r) }) {
+		return compat.Conflictf("unevaluatedItems cannot be compared beside other schemas for the same array")
+	}
+	return holdsRange("Items", r, w, func(s *jsonschema.Schema) (_, _ *int) { return s.MinItems, s.MaxItems })
+}
+
+// holdsItems checks the reader's schema for each index that either side lists. It checks one more index, which stands
+// for all later ones.
+func (c *jsonComparison) holdsItems(r *jsonschema.Schema, w jsonCase) *compat.Conflict {
+	listed := 0
 	for _, s := range append(conjunction{r}, w.all...) {
 		first, _ := items(s)
-		positions = max(positions, len(first))
+		listed = max(listed, len(first))
 	}
-	// The position after the last listed one stands for all others.
-	for i := 0; i <= positions && c.Spend(len(w.all)) && !w.some(func(s *jsonschema.Schema) bool { return s.MaxItems != nil && *s.MaxItems <= i }); i++ {
+	for i := range listed + 1 {
+		if !c.Spend(len(w.all)) || w.hasAtMostItems(i) {
+			break
+		}
 		var written conjunction
 		for _, s := range w.all {
 			written = append(written, item(s, i))
 		}
-		if found := c.accepts(item(r, i), withoutNil(written)); found != nil && i < positions {
-			return found.In(fmt.Sprintf("[%d]", i))
-		} else if found != nil {
+		found := c.accepts(item(r, i), withoutNil(written))
+		if found == nil {
+			continue
+		}
+		if i == listed {
 			return found.In("[]")
 		}
+		return found.In(fmt.Sprintf("[%d]", i))
 	}
-	if r.UniqueItems && !w.some(func(s *jsonschema.Schema) bool { return s.UniqueItems || s.MaxItems != nil && *s.MaxItems < 2 }) {
-		return stricter("uniqueItems")
+	return nil
+}
+
+func (w jsonCase) hasAtMostItems(n int) bool {
+	return w.some(func(s *jsonschema.Schema) bool { return s.MaxItems != nil && *s.MaxItems <= n })
+}
+
+// ensuresContains reports whether every array that the writer's schema s allows satisfies the contains, minContains
+// and maxContains of r.
+func (c *jsonComparison) ensuresContains(s, r *jsonschema.Schema) bool {
+	if s.Contains == nil || c.accepts(r.Contains, conjunction{s.Contains}) != nil {
+		return false
 	}
-	if r.Contains != nil && !w.some(func(s *jsonschema.Schema) bool {
-		return s.Contains != nil && c.accepts(r.Contains, conjunction{s.Contains}) == nil && *cmp.Or(s.MinContains, new(1)) >= *cmp.Or(r.MinContains, new(1)) &&
-			(r.MaxContains == nil || s.MaxContains != nil && *s.MaxContains <= *r.MaxContains && c.accepts(s.Contains, conjunction{r.Contains}) == nil)
-	}) {
-		return stricter("contains")
+	if *cmp.Or(s.MinContains, new(1)) < *cmp.Or(r.MinContains, new(1)) {
+		return false
 	}
-	if first, rest := items(r); rest == nil && r.UnevaluatedItems != nil && !w.some(func(s *jsonschema.Schema) bool {
-		ownFirst, ownRest := items(s)
-		return s.UnevaluatedItems != nil && ownRest == nil && len(ownFirst) <= len(first) && c.parts.evaluateAlike(r, s) &&
-			c.accepts(r.UnevaluatedItems, conjunction{s.UnevaluatedItems}) == nil
-	}) {
-		return compat.Conflictf("unevaluatedItems cannot be compared beside other schemas for the same array")
+	if r.MaxContains == nil {
+		return true
 	}
-	return holdsRange("Items", r, w, func(s *jsonschema.Schema) (_, _ *int) { return s.MinItems, s.MaxItems })
+	// The writer's maximum helps only if the reader counts no item that the writer does not count.
+	hasMaximum := s.MaxContains != nil && *s.MaxContains <= *r.MaxContains
+	return hasMaximum && c.accepts(s.Contains, conjunction{r.Contains}) == nil
+}
+
+// ensuresUnevaluatedItems reports whether the writer's schema s applies an unevaluatedItems that is at least as strict
+// as that of r, to at least the same items.
+func (c *jsonComparison) ensuresUnevaluatedItems(s, r *jsonschema.Schema) bool {
+	writerFirst, writerRest := items(s)
+	if s.UnevaluatedItems == nil || writerRest != nil {
+		return false
+	}
+	readerFirst, _ := items(r)
+	coversSameItems := len(writerFirst) <= len(readerFirst) && c.parts.evaluateAlike(r, s)
+	return coversSameItems && c.accepts(r.UnevaluatedItems, conjunction{s.UnevaluatedItems}) == nil
 }
 
 func withoutNil(all conjunction) conjunction {
@@ -213,27 +299,39 @@ func (c *jsonComparison) holdsObject(r *jsonschema.Schema, w jsonCase) *compat.C
 		return found
 	}
 	for _, name := range c.names(append(conjunction{r}, w.all...)) {
-		for _, read := range c.property(r, name, true) {
-			written := c.written(w, name)
-			switch found := c.accepts(read, written); {
-			case found == nil || c.holdsUnderPattern(r, read, w):
-			case len(written) == 0:
-				return compat.Conflictf(`only the reader restricts it: the writer's object is open, so the property may hold any value; ` +
-					`with "additionalProperties": false in every version, optional properties can be added`).In(name)
-			default:
-				return found.In(name)
-			}
+		if found := c.holdsProperty(r, w, name); found != nil {
+			return found.In(name)
 		}
 	}
-	if r.PropertyNames != nil && !w.some(func(s *jsonschema.Schema) bool {
+	ensuresNames := func(s *jsonschema.Schema) bool {
 		return s.PropertyNames != nil && c.accepts(r.PropertyNames, conjunction{s.PropertyNames}) == nil
-	}) {
+	}
+	if r.PropertyNames != nil && !w.some(ensuresNames) {
 		return stricter("propertyNames")
 	}
-	return cmp.Or(c.holdsUnlisted(r, w), c.holdsUnevaluated(r, w), c.holdsDependencies(r, w),
-		// holdsRange checks a pair of keywords such as minLength and maxLength, whose name is then "Length". bounds
-		// returns their values in a schema.
-		holdsRange("Properties", r, w, func(s *jsonschema.Schema) (_, _ *int) { return s.MinProperties, s.MaxProperties }))
+	return cmp.Or(
+		c.holdsUnlisted(r, w),
+		c.holdsUnevaluated(r, w),
+		c.holdsDependencies(r, w),
+		holdsRange("Properties", r, w, func(s *jsonschema.Schema) (_, _ *int) { return s.MinProperties, s.MaxProperties }),
+	)
+}
+
+// holdsProperty checks that the reader accepts every value that the writer allows for one property.
+func (c *jsonComparison) holdsProperty(r *jsonschema.Schema, w jsonCase, name string) *compat.Conflict {
+	for _, read := range c.property(r, name, true) {
+		written := c.written(w, name)
+		found := c.accepts(read, written)
+		if found == nil || c.holdsUnderPattern(r, read, w) {
+			continue
+		}
+		if len(written) == 0 {
+			return compat.Conflictf(`only the reader restricts it: the writer's object is open, so the property may hold any value; ` +
+				`with "additionalProperties": false in every version, optional properties can be added`)
+		}
+		return found
+	}
+	return nil
 }
 
 // holdsUnderPattern reports whether read is the subschema of one of r's patternProperties, and accepts what the writer
@@ -291,16 +389,19 @@ func (c *jsonComparison) holdsUnlisted(r *jsonschema.Schema, w jsonCase) *compat
 	}
 	own := c.byText(r)
 	for _, text := range slices.Sorted(maps.Keys(own)) {
-		if !w.some(func(s *jsonschema.Schema) bool {
+		ensuresOwn := func(s *jsonschema.Schema) bool {
 			if same := c.byText(s)[text]; same != nil {
 				return c.accepts(own[text], conjunction{same}) == nil
 			}
-			return acceptsAll(own[text], s, nil)
-		}) {
+			return acceptsAll(own[text], s, nil) // the pattern may match any of the writer's properties
+		}
+		if !w.some(ensuresOwn) {
 			return stricter(fmt.Sprintf("patternProperties %.100q", text))
 		}
 	}
-	if rest := additional(r); rest != nil && !w.some(func(s *jsonschema.Schema) bool { return acceptsAll(rest, s, own) }) {
+	rest := additional(r)
+	ensuresRest := func(s *jsonschema.Schema) bool { return acceptsAll(rest, s, own) }
+	if rest != nil && !w.some(ensuresRest) {
 		return stricter("additionalProperties")
 	}
 	return nil
@@ -314,23 +415,40 @@ func (c *jsonComparison) holdsUnevaluated(r *jsonschema.Schema, w jsonCase) *com
 	}
 	read, _ := c.flatten(nil, nil, r)
 	evaluated := compat.SetOf(c.names(read))
-	if w.some(func(s *jsonschema.Schema) bool {
-		if s.UnevaluatedProperties == nil || c.accepts(r.UnevaluatedProperties, conjunction{s.UnevaluatedProperties}) != nil {
-			return false
-		}
-		parts, choices := c.flatten(nil, nil, s)
-		if slices.ContainsFunc(c.names(parts), func(name string) bool { return !evaluated[name] }) {
-			return false
-		}
-		return c.parts.evaluateAlike(r, s) || len(choices) == 0 &&
-			!slices.ContainsFunc(parts, func(p *jsonschema.Schema) bool {
-				return p.If != nil || isDynamic(p) || p.AdditionalProperties != nil || p != s && p.UnevaluatedProperties != nil ||
-					len(p.PatternProperties)+len(p.DependentSchemas)+len(p.Dependencies) > 0
-			})
-	}) {
+	if w.some(func(s *jsonschema.Schema) bool { return c.ensuresUnevaluatedProperties(s, r, evaluated) }) {
 		return nil
 	}
 	return compat.Conflictf("the reader's unevaluatedProperties may exclude what the writer allows")
+}
+
+// ensuresUnevaluatedProperties is the test of holdsUnevaluated for one schema s of the writer. evaluated has the
+// properties that r lists, directly or through $ref and allOf.
+func (c *jsonComparison) ensuresUnevaluatedProperties(s, r *jsonschema.Schema, evaluated map[string]bool) bool {
+	if s.UnevaluatedProperties == nil || c.accepts(r.UnevaluatedProperties, conjunction{s.UnevaluatedProperties}) != nil {
+		return false
+	}
+	parts, choices := c.flatten(nil, nil, s)
+	for _, name := range c.names(parts) {
+		if !evaluated[name] {
+			return false
+		}
+	}
+	// The reader lists every property that the writer lists. That leaves the properties that the writer evaluates
+	// in other ways: the reader must evaluate them in the same ways, or there must be none.
+	if c.parts.evaluateAlike(r, s) {
+		return true
+	}
+	evaluatesOthers := func(part *jsonschema.Schema) bool {
+		return mayEvaluateUnlisted(part) || part != s && part.UnevaluatedProperties != nil
+	}
+	return len(choices) == 0 && !slices.ContainsFunc(parts, evaluatesOthers)
+}
+
+// mayEvaluateUnlisted reports whether a schema may evaluate a property that it does not list by name. It does not
+// consider $ref, allOf, anyOf, oneOf and unevaluatedProperties.
+func mayEvaluateUnlisted(s *jsonschema.Schema) bool {
+	isConditional := s.If != nil || len(s.DependentSchemas) > 0 || len(s.Dependencies) > 0
+	return isConditional || isDynamic(s) || s.AdditionalProperties != nil || len(s.PatternProperties) > 0
 }
 
 // dependency returns what a property's presence requires, in any draft.
@@ -342,7 +460,11 @@ func dependency(s *jsonschema.Schema, name string) (required []string, schemas c
 // holdsDependencies checks what the reader requires of an object if a certain property is present. For each such
 // property, it may assume what the writer's own dependencies then require.
 func (c *jsonComparison) holdsDependencies(r *jsonschema.Schema, w jsonCase) *compat.Conflict {
-	triggers := slices.Concat(slices.Sorted(maps.Keys(r.Dependencies)), slices.Sorted(maps.Keys(r.DependentRequired)), slices.Sorted(maps.Keys(r.DependentSchemas)))
+	triggers := slices.Concat(
+		slices.Sorted(maps.Keys(r.Dependencies)),
+		slices.Sorted(maps.Keys(r.DependentRequired)),
+		slices.Sorted(maps.Keys(r.DependentSchemas)),
+	)
 	for _, name := range triggers {
 		if !c.Spend(8*len(w.all)) || c.accepts(nothing, c.written(w, name)) == nil { // the writer never has the property
 			continue
@@ -350,7 +472,8 @@ func (c *jsonComparison) holdsDependencies(r *jsonschema.Schema, w jsonCase) *co
 		present, more := []string{name}, conjunction{}
 		for _, s := range w.all {
 			required, schemas := dependency(s, name)
-			present, more = append(present, required...), append(more, schemas...)
+			present = append(present, required...)
+			more = append(more, schemas...)
 		}
 		required, schemas := dependency(r, name)
 		found := c.holdsRequired(required, w, present...)

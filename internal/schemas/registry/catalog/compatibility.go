@@ -29,7 +29,7 @@ func (c *Catalog) Check(ctx context.Context, subject string, version int, s Sche
 		}
 		earlier = []*Version{v}
 	}
-	updated, err := c.candidate(s.withFixedLineEnds())
+	updated, err := c.matcher().candidate(s.withFixedLineEnds())
 	if err != nil {
 		return nil, err
 	}
@@ -97,7 +97,7 @@ func (c *Catalog) addInvalidNames(names map[string]bool, v *Version) {
 // conflicts of its own, from before the level became transitive, but those are no reason to refuse the edit. Answering
 // with the ID of the latest version instead would discard the edit.
 func (c *Catalog) restates(ctx context.Context, s candidate, latest *Version) bool {
-	same, _ := c.findWithAlikeReferences(ctx, s, []*Version{latest}) // conflicts reports the errors
+	same, _ := c.matcher().findWithAlikeReferences(ctx, s, []*Version{latest}) // conflicts reports the errors
 	return same != nil
 }
 
@@ -105,7 +105,7 @@ func (c *Catalog) restates(ctx context.Context, s candidate, latest *Version) bo
 // invalid, unless the registry has one with the same meaning already.
 func (c *Catalog) conflicts(ctx context.Context, subject string, s candidate, earlier []*Version) (found []string, err error) {
 	if flaw := c.checkValid(subject, s); flaw != nil {
-		if stored, err := c.closest(ctx, s, c.shareable(s), schemas.SameMeaning); stored == nil {
+		if stored, err := c.matcher().closest(ctx, s, c.matcher().shareable(s), schemas.SameMeaning); stored == nil {
 			return nil, cmp.Or(err, flaw)
 		}
 	}
@@ -114,7 +114,7 @@ func (c *Catalog) conflicts(ctx context.Context, subject string, s candidate, ea
 		if level == "NONE" || len(found) >= maxConflicts || ctx.Err() != nil {
 			break
 		}
-		if same, _ := c.findWithAlikeReferences(ctx, s, []*Version{v}); same != nil { // s.define reports any error again
+		if same, _ := c.matcher().findWithAlikeReferences(ctx, s, []*Version{v}); same != nil { // s.define reports any error again
 			continue
 		}
 		updated, err := s.define()

@@ -15,6 +15,20 @@ import (
 	"github.com/iggykafka/gateway/internal/schemas"
 )
 
+// matcher finds the stored versions that match the schema of a request, by content or by meaning. It only reads the
+// catalog. This file compares a schema with given versions, and lookup.go has the steps of a look-up.
+type matcher struct{ catalog storedSchemas }
+
+// storedSchemas is the part of a Catalog that a matcher uses.
+type storedSchemas interface {
+	Define(Schema) (*schemas.Definition, error)
+	readings(Schema) schemas.Readings
+	referenced(from Schema, ref sr.SchemaReference, deleted bool) (*Version, error)
+	under(key string) iter.Seq[*Version]
+}
+
+func (c *Catalog) matcher() matcher { return matcher{catalog: c} }
+
 // candidate is the schema of a request. Its functions parse it on first use and keep the result, so a request whose
 // text is stored already may need no parsing.
 type candidate struct {
@@ -26,7 +40,7 @@ type candidate struct {
 }
 
 // candidate checks the schema of a request, and pins its references to versions.
-func (c *Catalog) candidate(s Schema) (candidate, error) {
+func (m matcher) candidate(s Schema) (candidate, error) {
 	switch {
 	case schemas.IsSet(s.Metadata):
 		return candidate{}, Unsupported("metadata")
@@ -39,7 +53,7 @@ func (c *Catalog) candidate(s Schema) (candidate, error) {
 	}
 	s.Metadata, s.RuleSet, s.References = nil, nil, slices.Clone(s.References)
 	for i, ref := range s.References {
-		v, err := c.referenced(s, ref, ref.Version != Latest)
+		v, err := m.catalog.referenced(s, ref, ref.Version != Latest)
 		if err != nil {
 			return candidate{}, err
 		}
@@ -52,22 +66,22 @@ func (c *Catalog) candidate(s Schema) (candidate, error) {
 	}
 	return candidate{
 		Schema:    s,
-		define:    sync.OnceValues(func() (*schemas.Definition, error) { return c.Define(s) }),
-		identify:  sync.OnceValue(func() *schemas.Identity { return c.identify(s) }),
-		ambiguity: sync.OnceValue(func() schemas.Ambiguity { return c.readings(s).Ambiguity() }),
+		define:    sync.OnceValues(func() (*schemas.Definition, error) { return m.catalog.Define(s) }),
+		identify:  sync.OnceValue(func() *schemas.Identity { return m.identify(s) }),
+		ambiguity: sync.OnceValue(func() schemas.Ambiguity { return m.catalog.readings(s).Ambiguity() }),
 		outline:   schemas.OutlineOf(s.Type, s.Text),
 	}, nil
 }
 
 // find returns the version in among that has the schema's meaning. If there is none, it returns nil, with an error if
 // the schema cannot be parsed.
-func (c *Catalog) find(ctx context.Context, s candidate, among iter.Seq[*Version]) (*Version, error) {
-	return c.closestValid(ctx, s, s.similar(among))
+func (m matcher) find(ctx context.Context, s candidate, among iter.Seq[*Version]) (*Version, error) {
+	return m.closestValid(ctx, s, s.similar(among))
 }
 
 // closestValid is like find, for versions whose references are known to match those of the schema.
-func (c *Catalog) closestValid(ctx context.Context, s candidate, among []*Version) (*Version, error) {
-	v, err := c.closest(ctx, s, among, schemas.Reprinted)
+func (m matcher) closestValid(ctx context.Context, s candidate, among []*Version) (*Version, error) {
+	v, err := m.closest(ctx, s, among, schemas.Reprinted)
 	if v == nil && err == nil {
 		_, err = s.define()
 	}
@@ -76,16 +90,15 @@ func (c *Catalog) closestValid(ctx context.Context, s candidate, among []*Versio
 
 // shareable returns the similar versions of all subjects whose ID and text a new version may share. That excludes
 // versions with metadata or rules.
-func (c *Catalog) shareable(s candidate) []*Version {
-	return slices.DeleteFunc(s.similar(c.under(outlineKey(s.outline))), func(v *Version) bool { return v.Metadata != nil || v.RuleSet != nil })
+func (m matcher) shareable(s candidate) []*Version {
+	return slices.DeleteFunc(s.similar(m.catalog.under(outlineKey(s.outline))), func(v *Version) bool { return v.Metadata != nil || v.RuleSet != nil })
 }
 
-// similar returns the versions that may have the schema. It parses nothing.
+// similar returns the versions that may match the schema, because they have its format, outline and references. It
+// parses nothing.
 func (s candidate) similar(among iter.Seq[*Version]) (similar []*Version) {
 	for v := range among {
 		if v.Type == s.Type && v.outline == s.outline && sameReferences(v.References, s.References) {
-			// similar returns the versions that may match the schema, because they have its format, outline and
-			// references. It parses nothing.
 			similar = append(similar, v)
 		}
 	}
@@ -95,7 +108,7 @@ func (s candidate) similar(among iter.Seq[*Version]) (similar []*Version) {
 // encodedAlike drops the similar versions whose records would be encoded differently from the schema's. Similar
 // versions may list the same references in another order. If an Avro schema reaches several versions of one type, that
 // order decides which version a library uses: see [schemas.Readings].
-func (c *Catalog) encodedAlike(ctx context.Context, s candidate, among []*Version) []*Version {
+func (m matcher) encodedAlike(ctx context.Context, s candidate, among []*Version) []*Version {
 	if s.Type != sr.TypeAvro || len(s.References) == 0 {
 		return among
 	}
@@ -106,7 +119,7 @@ func (c *Catalog) encodedAlike(ctx context.Context, s candidate, among []*Versio
 		}
 		key := fmt.Sprintf("%#v", v.References)
 		if _, ok := known[key]; !ok && ctx.Err() == nil {
-			known[key] = c.readings(Schema{Type: s.Type, Text: s.Text, References: v.References}).Ambiguity() == s.ambiguity()
+			known[key] = m.catalog.readings(Schema{Type: s.Type, Text: s.Text, References: v.References}).Ambiguity() == s.ambiguity()
 		}
 		return !known[key]
 	})
@@ -128,32 +141,32 @@ func (s candidate) withSameText(among []*Version) *Version {
 }
 
 // withSameContent returns one of the similar versions that has the schema's content, or nil.
-func (c *Catalog) withSameContent(ctx context.Context, s candidate, among []*Version) (*Version, error) {
+func (m matcher) withSameContent(ctx context.Context, s candidate, among []*Version) (*Version, error) {
 	// similar has compared the references in one direction only, in which a version with [A, A] matches a schema with
 	// [A, B]. So compare them in the other direction too.
 	among = slices.DeleteFunc(slices.Clone(among), func(v *Version) bool { return !sameReferences(s.References, v.References) })
-	among = c.encodedAlike(ctx, s, among)
+	among = m.encodedAlike(ctx, s, among)
 	if v := s.withSameText(among); v != nil {
 		return v, nil
 	}
 	var same []*Version
-	for v, stored := range c.identities(ctx, among) {
+	for v, stored := range m.identities(ctx, among) {
 		if s.identify().SameContent(stored) {
 			same = append(same, v)
 		}
 	}
-	return c.breakTie(ctx, s, same)
+	return m.breakTie(ctx, s, same)
 }
 
 // closest returns the version that is most like the schema, or nil if none has a likeness of at least least. Only a
 // foreign version can match as a reprint by Karapace.
-func (c *Catalog) closest(ctx context.Context, s candidate, among []*Version, least schemas.Likeness) (*Version, error) {
-	among = c.encodedAlike(ctx, s, among)
+func (m matcher) closest(ctx context.Context, s candidate, among []*Version, least schemas.Likeness) (*Version, error) {
+	among = m.encodedAlike(ctx, s, among)
 	if v := s.withSameText(among); v != nil {
 		return v, nil
 	}
 	var best []*Version
-	for v, stored := range c.identities(ctx, among) {
+	for v, stored := range m.identities(ctx, among) {
 		likeness := s.identify().Likeness(stored)
 		if likeness < least || likeness == schemas.Reprinted && !v.foreign {
 			continue
@@ -166,7 +179,7 @@ func (c *Catalog) closest(ctx context.Context, s candidate, among []*Version, le
 			break
 		}
 	}
-	return c.breakTie(ctx, s, best)
+	return m.breakTie(ctx, s, best)
 }
 
 // breakTie chooses among versions that are equally like the schema. tied has the newest first, and may be empty, in
@@ -174,7 +187,7 @@ func (c *Catalog) closest(ctx context.Context, s candidate, among []*Version, le
 //
 // It takes the newest version that is not a variant, unless a variant that came after it is closer to the schema's
 // text.
-func (c *Catalog) breakTie(ctx context.Context, s candidate, tied []*Version) (best *Version, _ error) {
+func (m matcher) breakTie(ctx context.Context, s candidate, tied []*Version) (best *Version, _ error) {
 	if err := ctx.Err(); err != nil || len(tied) == 0 {
 		return nil, err
 	}
@@ -189,7 +202,7 @@ func (c *Catalog) breakTie(ctx context.Context, s candidate, tied []*Version) (b
 		if err := ctx.Err(); err != nil {
 			return nil, err
 		}
-		if s.identify().SameContent(c.identityOf(v)) {
+		if s.identify().SameContent(m.identityOf(v)) {
 			return v, nil
 		}
 		if distance := wanted.Distance(schemas.ContentOf(v.Type, v.Text)); distance < shortest {
@@ -209,7 +222,7 @@ func (s candidate) content() schemas.Content {
 
 // identities yields each version with its identity. It stops early if ctx ends. The versions cache their identities, so
 // a request that is repeated after a timeout gets further.
-func (c *Catalog) identities(ctx context.Context, versions []*Version) iter.Seq2[*Version, *schemas.Identity] {
+func (m matcher) identities(ctx context.Context, versions []*Version) iter.Seq2[*Version, *schemas.Identity] {
 	return func(yield func(*Version, *schemas.Identity) bool) {
 		byGUID := map[string]*schemas.Identity{} // many subjects can share a schema
 		for _, v := range versions {
@@ -217,7 +230,7 @@ func (c *Catalog) identities(ctx context.Context, versions []*Version) iter.Seq2
 				return
 			}
 			if byGUID[v.GUID] == nil {
-				byGUID[v.GUID] = c.identityOf(v)
+				byGUID[v.GUID] = m.identityOf(v)
 			}
 			if !yield(v, byGUID[v.GUID]) {
 				return
@@ -227,17 +240,17 @@ func (c *Catalog) identities(ctx context.Context, versions []*Version) iter.Seq2
 }
 
 // identityOf returns the identity of a stored version, and caches it there.
-func (c *Catalog) identityOf(v *Version) *schemas.Identity {
+func (m matcher) identityOf(v *Version) *schemas.Identity {
 	if known := v.identity.Load(); known != nil {
 		return known
 	}
-	id := c.identify(v.Schema)
+	id := m.identify(v.Schema)
 	v.identity.Store(id)
 	return id
 }
 
-func (c *Catalog) identify(s Schema) *schemas.Identity {
-	references, _ := c.readings(s).References() // a schema has an identity even if some are missing
+func (m matcher) identify(s Schema) *schemas.Identity {
+	references, _ := m.catalog.readings(s).References() // a schema has an identity even if some are missing
 	return schemas.Identify(s.Type, s.Text, references)
 }
 

@@ -17,12 +17,13 @@ func (c *Catalog) Lookup(ctx context.Context, subject string, s Schema, deleted 
 	if err != nil {
 		return nil, err
 	}
-	fixed, err := c.candidate(s.withFixedLineEnds())
+	m := c.matcher()
+	fixed, err := m.candidate(s.withFixedLineEnds())
 	if err != nil {
 		return nil, err
 	}
 	slices.Reverse(versions)
-	return c.lookupAmong(ctx, s, fixed, versions)
+	return m.lookupAmong(ctx, s, fixed, versions)
 }
 
 // superseded returns the older version that a look-up of the schema finds, provided that the subject's latest version
@@ -31,15 +32,15 @@ func (c *Catalog) Lookup(ctx context.Context, subject string, s Schema, deleted 
 // A registration of such a schema comes from an application that was built before the latest version, and whose library
 // prints the schema in its own way. As a new version, it would take the subject backwards: serializers that use the
 // latest version would drop the newer fields, and later changes would be checked against a schema without them.
-func (c *Catalog) superseded(ctx context.Context, s Schema, fixed candidate, versions []*Version) *Version {
+func (m matcher) superseded(ctx context.Context, s Schema, fixed candidate, versions []*Version) *Version {
 	if len(versions) < 2 {
 		return nil
 	}
-	found, _ := c.lookupAmong(ctx, s, fixed, versions) // Register reports the errors
+	found, _ := m.lookupAmong(ctx, s, fixed, versions) // Register reports the errors
 	if found == nil || found == versions[0] {
 		return nil
 	}
-	if latest, _ := c.lookupAmong(ctx, s, fixed, versions[:1]); latest != nil || ctx.Err() != nil {
+	if latest, _ := m.lookupAmong(ctx, s, fixed, versions[:1]); latest != nil || ctx.Err() != nil {
 		return nil
 	}
 	return found
@@ -47,16 +48,16 @@ func (c *Catalog) superseded(ctx context.Context, s Schema, fixed candidate, ver
 
 // lookupAmong is Lookup among some versions, which have the newest first. s is the schema as it was sent. fixed is its
 // candidate after schemas.FixLineEnds, which the steps of a request share, so that it is parsed only once.
-func (c *Catalog) lookupAmong(ctx context.Context, s Schema, fixed candidate, versions []*Version) (*Version, error) {
-	v, err := c.search(ctx, fixed, versions)
+func (m matcher) lookupAmong(ctx context.Context, s Schema, fixed candidate, versions []*Version) (*Version, error) {
+	v, err := m.search(ctx, fixed, versions)
 	if fixed.Text == s.Text || v != nil && v.variant {
 		return v, err
 	}
 	// The request has line ends that needed fixing. A version that was stored with such line ends takes precedence, so
 	// that its clients keep their ID. That ends once the schema is registered again, which adds the variant above.
 	unfixed := slices.DeleteFunc(slices.Clone(versions), func(v *Version) bool { return schemas.FixLineEnds(v.Text) == v.Text })
-	if asSent, err := c.candidate(s); err == nil {
-		if old, _ := c.search(ctx, asSent, unfixed); old != nil {
+	if asSent, err := m.candidate(s); err == nil {
+		if old, _ := m.search(ctx, asSent, unfixed); old != nil {
 			return old, nil
 		}
 	}
@@ -65,14 +66,14 @@ func (c *Catalog) lookupAmong(ctx context.Context, s Schema, fixed candidate, ve
 
 // search looks for the schema among some versions, which have the newest first. It tries those with the same references
 // first. Then it tries equivalent references or, for Avro without references, the origin of a generated class.
-func (c *Catalog) search(ctx context.Context, wanted candidate, versions []*Version) (*Version, error) {
-	v, err := c.find(ctx, wanted, slices.Values(versions))
+func (m matcher) search(ctx context.Context, wanted candidate, versions []*Version) (*Version, error) {
+	v, err := m.find(ctx, wanted, slices.Values(versions))
 	switch {
 	case v != nil || ctx.Err() != nil:
 	case len(wanted.References) > 0:
-		v, err = c.findWithAlikeReferences(ctx, wanted, versions)
+		v, err = m.findWithAlikeReferences(ctx, wanted, versions)
 	case err == nil && wanted.Type == sr.TypeAvro:
-		v, err = c.findOrigin(ctx, wanted, versions)
+		v, err = m.findOrigin(ctx, wanted, versions)
 	}
 	if v != nil {
 		return v, nil
@@ -82,28 +83,28 @@ func (c *Catalog) search(ctx context.Context, wanted candidate, versions []*Vers
 
 // findOrigin finds the Avro schema from which a Java class was generated. s is the schema in the class, which differs
 // from its origin: it includes the referenced types, and may name Java's string type.
-func (c *Catalog) findOrigin(ctx context.Context, s candidate, among []*Version) (*Version, error) {
+func (m matcher) findOrigin(ctx context.Context, s candidate, among []*Version) (*Version, error) {
 	origins := slices.DeleteFunc(slices.Clone(among), func(v *Version) bool {
 		return v.Type != s.Type || len(v.References) == 0 && v.outline != s.outline
 	})
-	v, err := c.closest(ctx, s, origins, schemas.Generated)
-	if v == nil || !c.isAmbiguous(v) {
+	v, err := m.closest(ctx, s, origins, schemas.Generated)
+	if v == nil || !m.isAmbiguous(v) {
 		return v, err
 	}
 	// v is ambiguous: libraries read it differently. The class may have been generated from an earlier version that
 	// equals Java's reading of v. Prefer such a version, because with its ID every library reads the records correctly.
 	origins = slices.DeleteFunc(origins, func(other *Version) bool {
-		return ctx.Err() != nil || s.identify().Likeness(c.identityOf(other)) < schemas.Generated || c.isAmbiguous(other)
+		return ctx.Err() != nil || s.identify().Likeness(m.identityOf(other)) < schemas.Generated || m.isAmbiguous(other)
 	})
-	plain, err := c.closest(ctx, s, origins, schemas.Generated)
+	plain, err := m.closest(ctx, s, origins, schemas.Generated)
 	if err != nil {
 		return nil, err
 	}
 	return cmp.Or(plain, v), nil
 }
 
-func (c *Catalog) isAmbiguous(v *Version) bool {
-	return c.readings(v.Schema).Ambiguity() != schemas.Ambiguity{}
+func (m matcher) isAmbiguous(v *Version) bool {
+	return m.catalog.readings(v.Schema).Ambiguity() != schemas.Ambiguity{}
 }
 
 // findWithAlikeReferences is find, but a reference may name another version with the same meaning.
@@ -111,24 +112,24 @@ func (c *Catalog) isAmbiguous(v *Version) bool {
 // A serializer looks up each file that its schema imports, and then the schema with references to the
 // versions that it has found. Once another application has registered its own spelling of an imported
 // file, the serializer may find that version, while the stored schema still refers to the earlier one.
-func (c *Catalog) findWithAlikeReferences(ctx context.Context, s candidate, among []*Version) (*Version, error) {
-	m := referenceMatcher{catalog: c, known: map[[2]*Version]bool{}}
+func (m matcher) findWithAlikeReferences(ctx context.Context, s candidate, among []*Version) (*Version, error) {
+	references := referenceMatcher{matcher: m, known: map[[2]*Version]bool{}}
 	similar := slices.DeleteFunc(slices.Clone(among), func(v *Version) bool {
-		return v.Type != s.Type || v.outline != s.outline || !m.referAlike(ctx, s.Schema, v.Schema)
+		return v.Type != s.Type || v.outline != s.outline || !references.referAlike(ctx, s.Schema, v.Schema)
 	})
-	return c.closestValid(ctx, s, similar)
+	return m.closestValid(ctx, s, similar)
 }
 
 // referenceMatcher decides whether the references of two schemas have the same meaning. It compares each pair of
 // versions once, however many paths lead to it.
 type referenceMatcher struct {
-	catalog *Catalog
+	matcher matcher
 	known   map[[2]*Version]bool
 }
 
 // referAlike reports whether each reference of a has a counterpart in b, with the same name and subject, whose version
 // is alike.
-func (m referenceMatcher) referAlike(ctx context.Context, a, b Schema) bool {
+func (rm referenceMatcher) referAlike(ctx context.Context, a, b Schema) bool {
 	if len(a.References) != len(b.References) {
 		return false
 	}
@@ -137,9 +138,9 @@ func (m referenceMatcher) referAlike(ctx context.Context, a, b Schema) bool {
 		if i < 0 {
 			return false
 		}
-		ofA, errA := m.catalog.referenced(a, ref, true)
-		ofB, errB := m.catalog.referenced(b, b.References[i], true)
-		if cmp.Or(errA, errB, ctx.Err()) != nil || !m.alike(ctx, ofA, ofB) {
+		ofA, errA := rm.matcher.catalog.referenced(a, ref, true)
+		ofB, errB := rm.matcher.catalog.referenced(b, b.References[i], true)
+		if cmp.Or(errA, errB, ctx.Err()) != nil || !rm.alike(ctx, ofA, ofB) {
 			return false
 		}
 	}
@@ -147,19 +148,19 @@ func (m referenceMatcher) referAlike(ctx context.Context, a, b Schema) bool {
 }
 
 // alike reports whether two versions have the same meaning, and so do their references.
-func (m referenceMatcher) alike(ctx context.Context, a, b *Version) bool {
+func (rm referenceMatcher) alike(ctx context.Context, a, b *Version) bool {
 	if a == b {
 		return true
 	}
 	pair := [2]*Version{a, b}
-	if _, ok := m.known[pair]; !ok {
-		m.known[pair] = false // ends a cycle, which references from another registry may form
-		m.known[pair] = a.outline == b.outline && m.sameMeaning(a, b) && m.referAlike(ctx, a.Schema, b.Schema)
+	if _, ok := rm.known[pair]; !ok {
+		rm.known[pair] = false // ends a cycle, which references from another registry may form
+		rm.known[pair] = a.outline == b.outline && rm.sameMeaning(a, b) && rm.referAlike(ctx, a.Schema, b.Schema)
 	}
-	return m.known[pair]
+	return rm.known[pair]
 }
 
-func (m referenceMatcher) sameMeaning(a, b *Version) bool {
-	ofA, ofB := m.catalog.identityOf(a), m.catalog.identityOf(b)
+func (rm referenceMatcher) sameMeaning(a, b *Version) bool {
+	ofA, ofB := rm.matcher.identityOf(a), rm.matcher.identityOf(b)
 	return ofA.Likeness(ofB) >= schemas.SameMeaning || a.foreign && ofA.IsReprintOf(ofB) || b.foreign && ofB.IsReprintOf(ofA)
 }

@@ -47,7 +47,7 @@ func (r Registration) schema() Schema {
 // schema whenever it starts, and that has to work even in read-only mode. The version has the schema's content, unless
 // superseded is set: then it is an older version with the same meaning.
 func (c *Catalog) Registered(ctx context.Context, subject string, r Registration) (v *Version, superseded bool) {
-	s, err := c.candidate(r.schema())
+	s, err := c.matcher().candidate(r.schema())
 	if err != nil { // Register reports the errors
 		return nil, false
 	}
@@ -60,10 +60,10 @@ func (c *Catalog) registered(ctx context.Context, subject string, r Registration
 		return nil, false
 	}
 	versions := c.liveVersions(subject)
-	if v, _ = c.withSameContent(ctx, s, s.similar(slices.Values(versions))); v != nil {
+	if v, _ = c.matcher().withSameContent(ctx, s, s.similar(slices.Values(versions))); v != nil {
 		return v, false
 	}
-	v = c.superseded(ctx, r.Schema, s, versions)
+	v = c.matcher().superseded(ctx, r.Schema, s, versions)
 	return v, v != nil
 }
 
@@ -74,7 +74,7 @@ func (c *Catalog) liveVersions(subject string) []*Version {
 
 // Register returns the subject's version with the schema, and the records that add it if it is new.
 func (c *Catalog) Register(ctx context.Context, subject string, r Registration) (*Version, []Record, error) {
-	s, err := c.candidate(r.schema())
+	s, err := c.matcher().candidate(r.schema())
 	if err == nil {
 		if v, _ := c.registered(ctx, subject, r, s); v != nil {
 			return v, nil, nil
@@ -106,7 +106,7 @@ func (c *Catalog) Register(ctx context.Context, subject string, r Registration) 
 	case r.Version > 0 && r.Version != v.Version:
 		err = Errorf(InvalidSchema, "The next version of subject '%s' is %d, not %d.", subject, v.Version, r.Version)
 	default:
-		alike, _ := c.lookupAmong(ctx, r.Schema, s, c.liveVersions(subject)) // admit reports the errors
+		alike, _ := c.matcher().lookupAmong(ctx, r.Schema, s, c.liveVersions(subject)) // admit reports the errors
 		v.variant = alike != nil
 		err = c.admit(ctx, v, s)
 	}
@@ -176,8 +176,8 @@ func (c *Catalog) admit(ctx context.Context, v *Version, s candidate) error {
 // An invalid schema cannot get a new ID. But if the registry has inherited a schema with the same meaning, v shares the
 // ID of that schema instead of being refused. This is allowed only once in each subject, so not for a variant.
 func (c *Catalog) findShared(ctx context.Context, v *Version, s candidate) (*Version, error) {
-	shareable := c.shareable(s)
-	same, err := c.withSameContent(ctx, s, shareable)
+	shareable := c.matcher().shareable(s)
+	same, err := c.matcher().withSameContent(ctx, s, shareable)
 	if same != nil || err != nil {
 		return same, err
 	}
@@ -185,7 +185,7 @@ func (c *Catalog) findShared(ctx context.Context, v *Version, s candidate) (*Ver
 	if flaw == nil || v.variant {
 		return nil, flaw
 	}
-	return c.closest(ctx, s, shareable, schemas.SameMeaning) // conflicts would have failed if there were none
+	return c.matcher().closest(ctx, s, shareable, schemas.SameMeaning) // conflicts would have failed if there were none
 }
 
 // admitImport checks an imported version, and sets its text. If the version has been imported before, it returns the
@@ -194,7 +194,7 @@ func (c *Catalog) findShared(ctx context.Context, v *Version, s candidate) (*Ver
 func (c *Catalog) admitImport(ctx context.Context, v *Version, s candidate, numbered bool) (existing *Version, err error) {
 	owner := First(c.WithID(v.ID))
 	if owner != nil {
-		same, err := c.find(ctx, s, slices.Values([]*Version{owner}))
+		same, err := c.matcher().find(ctx, s, slices.Values([]*Version{owner}))
 		if err != nil || same == nil {
 			return nil, cmp.Or(err, Errorf(NotPermitted, "Overwrite new schema with id %d is not permitted: the id names another schema.", v.ID))
 		}

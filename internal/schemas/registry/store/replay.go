@@ -35,23 +35,33 @@ type anchor struct {
 // have lost records and grown again. If an offset after that record is missing, compaction may have removed a tombstone
 // that this gateway has not seen.
 func (r *replayed) advance(ctx context.Context, log Log, at Extent) (*replayed, error) {
-	if r.topic == at.ID && r.next > 0 && r.next <= at.End && r.last.offset >= at.Start {
-		state, anchored, missing := &replayed{r.catalog.Clone(), at.ID, at.End, r.last}, false, at.End-r.next
-		err := scan(ctx, log, at, r.last.offset, func(a anchor, data *catalog.Record) {
-			// anchor identifies a record. Finding it again at its offset shows that the log is still the one that was
-			// read.
-			anchored = anchored || a == r.last
-			if a.offset >= r.next {
-				missing--
-				state.apply(a, data)
-			}
-		})
-		if err != nil || anchored && missing == 0 {
+	mayContinue := r.topic == at.ID && r.next > 0 && r.next <= at.End && r.last.offset >= at.Start
+	if mayContinue {
+		state, continuous, err := r.applyNew(ctx, log, at)
+		if err != nil || continuous {
 			return state, err
 		}
 	}
 	state := &replayed{catalog: catalog.New(), topic: at.ID, next: at.End}
 	return state, scan(ctx, log, at, at.Start, state.apply)
+}
+
+// applyNew returns a clone of r with the records from r.next on. continuous reports whether the log still has the last
+// record of r, and every offset from r.next on. If it does not, the clone must not be used.
+func (r *replayed) applyNew(ctx context.Context, log Log, at Extent) (state *replayed, continuous bool, err error) {
+	state = &replayed{catalog: r.catalog.Clone(), topic: at.ID, next: at.End, last: r.last}
+	foundLast := false
+	var applied int64
+	err = scan(ctx, log, at, r.last.offset, func(a anchor, data *catalog.Record) {
+		if a == r.last {
+			foundLast = true
+		}
+		if a.offset >= r.next {
+			state.apply(a, data)
+			applied++
+		}
+	})
+	return state, foundLast && applied == at.End-r.next, err
 }
 
 func (r *replayed) apply(a anchor, data *catalog.Record) {
@@ -76,7 +86,12 @@ func scan(ctx context.Context, log Log, at Extent, offset int64, visit func(anch
 				return fmt.Errorf("%w at offset %d", record.ErrCorrupt, b.BaseOffset)
 			}
 			err = b.Read(ctx, math.MaxInt32, func(r *record.Record) error {
-				a := anchor{b.BaseOffset + int64(r.OffsetDelta), b.BaseTimestamp + r.TimestampDelta, crc32.ChecksumIEEE(r.Key), crc32.ChecksumIEEE(r.Value)}
+				a := anchor{
+					offset:    b.BaseOffset + int64(r.OffsetDelta),
+					timestamp: b.BaseTimestamp + r.TimestampDelta,
+					key:       crc32.ChecksumIEEE(r.Key),
+					value:     crc32.ChecksumIEEE(r.Value),
+				}
 				switch {
 				case a.offset < offset || a.offset >= at.End:
 				case b.Control():
