@@ -12,8 +12,9 @@ import (
 	"github.com/iggykafka/gateway/internal/schemas/internal/syntax"
 )
 
-// The gateway reads schemas with its own credentials, but anyone who may produce can put any ID into a
-// record. This file keeps such a record from revealing a schema that the registry would refuse its reader.
+// The gateway fetches schemas with its own credentials, and anyone who may produce can put any schema ID into a record.
+// By having such a record decoded, a user could see a schema that the registry would not show them. This file prevents
+// that.
 
 // StorageTopic is the topic in which registries keep their schemas. Whoever may read it may see all of them.
 const StorageTopic = "_schemas"
@@ -39,10 +40,13 @@ func (r *Registry) CheckTopic(ctx context.Context, from Origin, data, header []b
 	return r.checkTopic(ctx, from, from.Topic, id)
 }
 
+// checkTopic returns ErrOtherTopic unless the schema is a version of the topic's key or value subject.
 func (r *Registry) checkTopic(ctx context.Context, from Origin, topic string, id schemaID) error {
 	id.subjects = topic + "-key" + subjectSeparator + topic + "-value"
 	member, err := r.members.get(ctx, from, id)
-	if errors.Is(err, errNotInSubject) || errors.Is(err, errNoSuchSchema) || err == nil && member.listing.context != "" { // there, the ID names another schema
+	// A match in another schema context does not count. The record is decoded in the registry's own context, where the
+	// same ID names another schema.
+	if errors.Is(err, errNotInSubject) || errors.Is(err, errNoSuchSchema) || err == nil && member.listing.context != "" {
 		return ErrOtherTopic
 	}
 	return err
@@ -80,8 +84,9 @@ func (d *RestrictedDecoder) Decode(ctx context.Context, data, header []byte) (*D
 	return d.registry.Decode(ctx, data, header)
 }
 
-// authorize first tries the usual case, whose result is cached. Registries do not list the subjects of a
-// GUID, so that is the only case for one.
+// authorize returns nil if the user may see a schema. Usually it is a schema of the record's own topic, which is
+// cached. Otherwise authorize searches the subjects that use it. It cannot do that for a GUID, because registries do
+// not list the subjects of one.
 func (d *RestrictedDecoder) authorize(ctx context.Context, id schemaID) error {
 	if err := d.registry.checkTopic(ctx, Origin{}, d.topic, id); !errors.Is(err, ErrOtherTopic) || id.guid != "" {
 		return err
@@ -98,8 +103,8 @@ func (d *RestrictedDecoder) authorize(ctx context.Context, id schemaID) error {
 	return errors.New("the schema registry did not say which topics use it") // its error may name their subjects
 }
 
-// usedByOwnTopic searches from the versions that have an ID, through those that refer to them, for a
-// subject of one of the user's topics. It gives up after syntax.MaxReferences versions.
+// usedByOwnTopic reports whether the schema with an ID belongs to a topic that the user may use, or is referred to by
+// such a schema, directly or not. It searches breadth first, and gives up after syntax.MaxReferences versions.
 func (d *RestrictedDecoder) usedByOwnTopic(ctx context.Context, id int) (bool, error) {
 	level, err := d.registry.client.SchemaVersionsByID(ctx, id)
 	if err != nil {

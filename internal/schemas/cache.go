@@ -21,20 +21,22 @@ const (
 	maxCachedBytes    = 384 << 20 // of what the schemas compile to
 	// retryAfter is how long a failure is remembered.
 	retryAfter = 10 * time.Second
-	// recheckAfter replaces it for a produced schema, which may be registered at any time.
+	// recheckAfter replaces retryAfter if a produced record's schema was not found, or if its subject could not be
+	// confirmed. That schema may be registered at any moment.
 	recheckAfter = time.Second
-	// lookupRate and lookupBurst limit the lookups for one topic by producers whose lookups have failed.
+	// lookupRate and lookupBurst limit the loads for one topic, so that records with invented IDs cannot flood the
+	// registry. All loads count, but only producers with a recently failed load are refused.
 	lookupRate, lookupBurst = 20, 100
 	// probeWait replaces the usual wait while the registry is known to be failing.
 	probeWait = 250 * time.Millisecond
 )
 
-// cache loads each schema once, in the background, so that a caller who stops waiting does not
-// cancel the load for later ones. Loaded schemas never expire, because IDs are immutable.
+// cache loads each schema once, in the background, so that a caller who stops waiting does not cancel the load for
+// later ones. Loaded schemas never expire, because an ID never changes its schema.
 //
-// After an outage, a producer causes one request every retryAfter, and its other lookups fail at
-// once. That state is kept for each producer: a record chooses the request, so no failure proves
-// that another producer's request would fail too.
+// Once a producer's load has met an outage, that producer starts only one load every retryAfter, as a probe. Its other
+// lookups of uncached schemas fail at once. The outage is remembered for each producer separately, because a producer's
+// record determines the request. A record that provokes a failure must not block other producers.
 type cache struct {
 	load func(context.Context, schemaID) (compiled, error)
 	wait time.Duration
@@ -43,15 +45,17 @@ type cache struct {
 	cancel  context.CancelFunc
 	loading sync.WaitGroup
 
-	mu      sync.Mutex
+	mu sync.Mutex
+	// entries has the successful loads, and bytes is the sum of their sizes.
 	entries *simplelru.LRU[schemaID, *entry]
 	bytes   int
-	// attempts has the loads that are running or have failed, so they never evict a schema.
+	// attempts has the loads that are running or have failed. They are kept apart so that they never evict a schema.
 	attempts *simplelru.LRU[schemaID, *entry]
 	limiters *simplelru.LRU[string, *rate.Limiter] // by topic
-	// limitedUntil has the producers whose lookups have recently failed.
+	// limitedUntil has the producers whose loads have recently failed, with the time until which limiters applies to
+	// them.
 	limitedUntil *simplelru.LRU[Producer, time.Time]
-	// outages is emptied whenever the registry responds.
+	// outages has the producers that have met an outage. It is emptied whenever the registry responds to any load.
 	outages *simplelru.LRU[Producer, knownOutage]
 }
 
@@ -70,7 +74,7 @@ type entry struct {
 	err     error
 	retryAt time.Time // zero unless the load has failed
 
-	// charged is its part of cache.bytes, and can change while cache.mu is held.
+	// charged is the entry's share of cache.bytes. It is guarded by cache.mu, and can change even after done is closed.
 	charged int
 }
 
@@ -92,6 +96,7 @@ func (c *cache) close() {
 	c.loading.Wait()
 }
 
+// get returns a schema, and loads it if necessary. It waits no longer than the load's deadline.
 func (c *cache) get(ctx context.Context, from Origin, id schemaID) (compiled, error) {
 	if err := context.Cause(ctx); err != nil {
 		return compiled{}, err
@@ -157,6 +162,7 @@ func (c *cache) limiter(topic string) *rate.Limiter {
 	return limiter
 }
 
+// finish publishes the result of a load. It caches a success, and decides when a failure may be retried.
 func (c *cache) finish(from Origin, id schemaID, e *entry, loaded compiled, err error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -209,7 +215,8 @@ func (c *cache) charge(e *entry, size int) {
 	}
 }
 
-// giveUp treats a load that is late as an outage, until some load succeeds.
+// giveUp ends the wait for a load that has passed its deadline. That counts as an outage for the producer, until the
+// registry responds to some load.
 func (c *cache) giveUp(from Origin, e *entry) (compiled, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -13,16 +13,16 @@ import (
 	"github.com/twmb/franz-go/pkg/sr"
 )
 
-// This file has the changes that commands make to any registry. One that needs several requests
-// leaves nothing behind if it fails, or else says what remains.
+// This file has the changes that commands make to any registry. If a change needs several requests and fails midway, it
+// either undoes its earlier steps, or reports what remains with a LeftBehind error.
 
 // LeftBehind is the part of an error that names a change which could not be undone.
 type LeftBehind struct{ Err error }
 
 func (l LeftBehind) Error() string { return l.Err.Error() }
 
-// Register adds v's schema to its subject, unless the subject has it. It returns the version, whose
-// number is 0 if the registry does not reveal it. Its text is the stored one, if the response has that.
+// Register adds v's schema to its subject, unless the subject has it already. It returns v with its ID and its version
+// number, which is 0 if the registry does not reveal it. If the response includes the stored text, that replaces v's.
 func (r *Registry) Register(ctx context.Context, v Version) (Version, error) {
 	if err := checkSubject(v.Subject); err != nil {
 		return v, err
@@ -42,7 +42,8 @@ func (r *Registry) Register(ctx context.Context, v Version) (Version, error) {
 	return v, nil
 }
 
-// RegisterAt gives the subject a compatibility level, which it keeps only if Register then succeeds.
+// RegisterAt sets the subject's compatibility level, and then calls Register. If either fails, it restores the old
+// level.
 func (r *Registry) RegisterAt(ctx context.Context, v Version, level sr.CompatibilityLevel) (Version, error) {
 	if err := checkSubject(v.Subject); err != nil {
 		return v, err
@@ -61,13 +62,15 @@ func (r *Registry) RegisterAt(ctx context.Context, v Version, level sr.Compatibi
 	return v, nil
 }
 
-// restore gives a setting its earlier value, even after an interrupt or a timeout. Only a level can be "".
+// restore gives a setting its earlier value, even after an interrupt or a timeout. The value "" means that the setting
+// was not set, which is possible only for a compatibility level. The subject's config is then deleted.
 func (r *Registry) restore(ctx context.Context, subject, name, value string) error {
 	ctx = context.WithoutCancel(ctx) // each request has a timeout
 	present, err := r.settings(ctx, subject)
 	if err == nil && present[name] == value {
 		return nil
 	}
+	// Keep only the config's other fields.
 	delete(present, name)
 	delete(present, modeSetting)
 	switch {
@@ -85,7 +88,8 @@ func (r *Registry) restore(ctx context.Context, subject, name, value string) err
 	return nil
 }
 
-// Delete deletes one version of a subject, or all for 0. With permanent, it deletes softly first.
+// Delete deletes one version of a subject, or all versions if number is 0. A permanent deletion begins with a soft one,
+// as registries require.
 func (r *Registry) Delete(ctx context.Context, subject string, number int, permanent bool) error {
 	remove := func(how sr.DeleteHow) error {
 		if number != 0 {
@@ -111,8 +115,11 @@ func (r *Registry) Delete(ctx context.Context, subject string, number int, perma
 	return err
 }
 
-// checkUnreferenced finds the soft-deleted referrers too. They allow the soft deletion, which cannot
-// be undone, but not the permanent one. Without the permission to read, the registry has to decide.
+// checkUnreferenced fails if another schema refers to a version that is to be deleted permanently.
+//
+// A soft-deleted referrer allows the soft deletion, but not the permanent one. Without this check, the command would
+// fail halfway, after a step that cannot be undone. If the versions cannot be read, for example for lack of permission,
+// the check passes, and the registry decides.
 func (r *Registry) checkUnreferenced(ctx context.Context, subject string, number int) error {
 	versions, err := r.Versions(ctx, subject, true)
 	if err != nil {

@@ -16,9 +16,9 @@ import (
 	"github.com/iggykafka/gateway/internal/util/smallfile"
 )
 
-// Content is all that the author of a schema has written, apart from layout and comments. Layout is
-// white space and, in JSON, the order of keys and the escapes in strings. Content knows nothing of
-// what a schema means, so no attribute or notation can seem irrelevant to it.
+// Content is all that the author of a schema has written, apart from layout and comments. Layout is white space and, in
+// JSON, the order of keys and the escapes in strings. Content works on tokens, and knows nothing of what a schema
+// means. So it cannot mistake any attribute or notation for irrelevant.
 type Content struct{ lines []contentLine }
 
 type contentLine struct {
@@ -26,7 +26,7 @@ type contentLine struct {
 	text  string
 }
 
-// ContentOf accepts any text.
+// ContentOf returns the content of a text, which need not be a valid schema.
 func ContentOf(format sr.SchemaType, text string) (c Content) {
 	l := &syntax.Lexer{Rest: text}
 	if format != sr.TypeProtobuf && json.Valid([]byte(syntax.WithoutComments(text))) { // which also bounds the nesting
@@ -110,8 +110,8 @@ func readSorted(l *syntax.Lexer, first string) sortedValue {
 	return v
 }
 
-// withFixedEscapes spells equal JSON strings alike. It leaves one that may have half of a surrogate
-// pair, because decoding turns all of those into one character.
+// withFixedEscapes gives equal JSON strings the same spelling. It does not change a string that may contain half of a
+// surrogate pair: decoding turns every such half into U+FFFD, which would make different strings equal.
 func withFixedEscapes(token string) string {
 	value := syntax.Unquoted(token)
 	if value == "" || strings.ContainsRune(value, utf8.RuneError) {
@@ -122,6 +122,7 @@ func withFixedEscapes(token string) string {
 
 var closingBrackets = map[string]string{"{": "}", "[": "]"}
 
+// addJSON adds the lines of a value. comma follows the last of them.
 func (c *Content) addJSON(v sortedValue, depth int, comma string) {
 	start, end := v.first, closingBrackets[v.first]+comma
 	if v.key != "" {

@@ -17,13 +17,14 @@ const MaxSequentialID = 2_000_000_000
 // copier is one call of Copy.
 type copier struct {
 	target *Registry
-	// direct says that the target is a gateway that imports without the mode IMPORT.
+	// direct says that the target is a gateway's registry. Its import route works without the mode IMPORT, so the
+	// target can go on serving registrations during the copy.
 	direct bool
-	// source lacks the subjects that cannot be copied. before is the target's state of the others.
+	// source has the subjects of the source that can be copied. before is their state on the target before the copy.
 	source, before snapshot
-	// placed has what the target should now show for each version of the source that it has accepted.
+	// placed maps each version of the source that the target has accepted to what the target should now show for it.
 	placed map[sr.SubjectVersion]Version
-	// displaced counts the versions of each subject that have got another number.
+	// displaced counts, for each subject, the versions that have got another number on the target. See place.
 	displaced map[string]int
 	// refused has the target's errors for settings.
 	refused map[settingKey]error
@@ -32,9 +33,12 @@ type copier struct {
 
 type settingKey struct{ subject, name string }
 
-// Copy gives the target all that it can of the source's schemas, IDs, versions and settings, and
-// then compares the two. It can be repeated. margin is the number of IDs that a gateway's registry
-// leaves to the source, which may still be in use. Copy fails only if a registry as a whole does.
+// Copy gives the target all that it can of the source's schemas, IDs, versions and settings, and then compares the two.
+// It can be repeated.
+//
+// The source may still be in use, and assign more IDs. So if the target is a gateway's registry, it skips margin IDs
+// after the source's highest. Copy returns an error only if a registry fails as a whole. The report has what could not
+// be copied.
 func Copy(ctx context.Context, source, target *Registry, margin int) (CopyReport, error) {
 	c := &copier{target: target, placed: map[sr.SubjectVersion]Version{}, displaced: map[string]int{}, refused: map[settingKey]error{}}
 	highest, err := c.readSource(ctx, source)
@@ -45,6 +49,7 @@ func Copy(ctx context.Context, source, target *Registry, margin int) (CopyReport
 	if err := errors.Join(err, errors.Join(c.before[""].unread...)); err != nil {
 		return CopyReport{}, fmt.Errorf("the target: %w", err)
 	}
+	// Only a gateway has the import route, and that route does not allow GET.
 	c.direct = statusOf(target.client.Do(ctx, http.MethodGet, importPath("any"), nil, nil)) == http.StatusMethodNotAllowed
 	err = c.whileImporting(ctx, func() error { return c.write(ctx, skipRequest{Count: margin, After: &highest}) })
 	if err == nil {
@@ -56,8 +61,9 @@ func Copy(ctx context.Context, source, target *Registry, margin int) (CopyReport
 	return c.report.sorted(), nil
 }
 
-// readSource also returns the highest ID. It leaves out the whole of a subject that has rules,
-// because producers would otherwise use an older version, without the rule that encrypts a field.
+// readSource reads the source into c.source, and returns its highest ID. If a subject uses a feature that cannot be
+// copied, such as rules, it leaves out the whole subject. Were the other versions copied, producers would use an older
+// one, without the rule that encrypts a field.
 func (c *copier) readSource(ctx context.Context, source *Registry) (highest int, err error) {
 	subjects, err := source.Subjects(ctx, true)
 	if err != nil {
@@ -90,8 +96,8 @@ func (c *copier) readSource(ctx context.Context, source *Registry) (highest int,
 	return highest, nil
 }
 
-// whileImporting sets the mode IMPORT if the target needs it, and restores the mode whatever happens.
-// A target that already has that mode keeps it only until a copy is complete.
+// whileImporting calls write with the target in the mode IMPORT, if the target needs that, and then restores the mode
+// whatever has happened. If the target was in the mode IMPORT already, a copy without failures leaves it READWRITE.
 func (c *copier) whileImporting(ctx context.Context, write func() error) error {
 	mode := c.before[""].settings[modeSetting]
 	if c.direct && mode == modeReadWrite {
@@ -107,6 +113,7 @@ func (c *copier) whileImporting(ctx context.Context, write func() error) error {
 	return errors.Join(err, c.target.restore(ctx, "", modeSetting, mode))
 }
 
+// write copies the versions and the settings. reserve makes the target skip the IDs that belong to the source.
 func (c *copier) write(ctx context.Context, reserve skipRequest) error {
 	if c.direct { // the target goes on assigning IDs, and must assign none of the source's
 		if _, err := c.target.skip(ctx, reserve); err != nil {
@@ -154,7 +161,7 @@ func (c *copier) writeVersions(ctx context.Context) error {
 	return nil
 }
 
-// fail reports a version. It returns an error if there is no point in going on.
+// fail reports that a version could not be copied. It returns an error only if the target has stopped responding.
 func (c *copier) fail(ctx context.Context, v Version, err error) error {
 	delete(c.placed, v.key())
 	c.report.fail(v.Subject, v.Version, "%v", err)
@@ -163,9 +170,9 @@ func (c *copier) fail(ctx context.Context, v Version, err error) error {
 
 // place returns a version of the source as the target should have it.
 //
-// After a failover, the target may have given the version's number to another ID. Records need only
-// the ID, so the schema then becomes a soft-deleted version under a free number, which leaves the
-// subject's latest version as it is. References to it follow.
+// Usually the version keeps its number. But after a failover, the target may have given that number, or an earlier one,
+// to another schema. Records need only the ID, so the version is then "displaced": it is stored as soft-deleted under a
+// free number, which leaves the subject's latest version as it is. References to it get the new number.
 func (c *copier) place(ctx context.Context, v Version) (Version, error) {
 	present := c.before[v.Subject]
 	if present.unread != nil {
@@ -180,6 +187,7 @@ func (c *copier) place(ctx context.Context, v Version) (Version, error) {
 	if taken && other.ID == v.ID || !taken && !c.diverged(ctx, v) {
 		return v, nil
 	}
+	// The target may have the ID under another number already, for example from an earlier copy.
 	if i := slices.IndexFunc(present.versions, func(p Version) bool { return p.ID == v.ID }); i >= 0 {
 		v.Version, v.Deleted = present.versions[i].Version, present.versions[i].Deleted
 		return v, nil
@@ -190,8 +198,8 @@ func (c *copier) place(ctx context.Context, v Version) (Version, error) {
 	return v, nil
 }
 
-// diverged reports whether an earlier version than v is another schema on the target. Nobody has
-// checked that v is compatible with that one.
+// diverged reports whether the two registries have different schemas under a version number before that of v. If so,
+// nobody has checked that v is compatible with the target's schema.
 func (c *copier) diverged(ctx context.Context, v Version) bool {
 	return slices.ContainsFunc(c.source[v.Subject].versions, func(earlier Version) bool {
 		other, taken := c.before[v.Subject].version(earlier.Version)
@@ -199,8 +207,8 @@ func (c *copier) diverged(ctx context.Context, v Version) bool {
 	})
 }
 
-// placeReferences fails for a version that was not copied, because the target may have another
-// schema under its number.
+// placeReferences returns references with the version numbers that they have on the target. It fails if a referenced
+// version was not copied, because the target may have another schema under its number.
 func (c *copier) placeReferences(references []sr.SchemaReference) ([]sr.SchemaReference, error) {
 	references = slices.Clone(references)
 	for i, ref := range references {
@@ -230,8 +238,8 @@ func (c *copier) store(ctx context.Context, v Version) (live bool, err error) {
 
 func importPath(subject string) string { return "/subjects/" + url.PathEscape(subject) + "/import" }
 
-// copiesSetting leaves out the mode of the whole registry, because a source is often made read-only
-// for the move, and the mode IMPORT, which stops serializers.
+// copiesSetting reports whether a setting is copied. The mode of the whole registry is not, because a source is often
+// made read-only for the move. Nor is the mode IMPORT, which would stop serializers.
 func copiesSetting(subject, name, value string) bool {
 	if name == modeSetting {
 		return subject != "" && value != "" && value != modeImport
@@ -241,13 +249,13 @@ func copiesSetting(subject, name, value string) bool {
 
 func (c *copier) writeSettings(ctx context.Context) error {
 	for _, subject := range append([]string{""}, c.source.subjects()...) {
-		for _, name := range []string{levelSetting, normalizeSetting, modeSetting} { // a mode may forbid the others
+		for _, name := range []string{levelSetting, normalizeSetting, modeSetting} { // a read-only mode must come last
 			value := c.source[subject].settings[name]
 			if !copiesSetting(subject, name, value) || value == c.before.setting(subject, name) {
 				continue
 			}
 			if name == modeSetting && slices.ContainsFunc(c.report.Failures, func(d Difference) bool { return d.Subject == subject }) {
-				continue // a read-only subject could not be completed by the next copy
+				continue // the subject is incomplete, and a read-only mode would keep the next copy from completing it
 			}
 			if err := c.target.set(ctx, subject, name, value); err != nil {
 				c.refused[settingKey{subject, name}] = err

@@ -94,8 +94,8 @@ func (c *copier) compareVersions(ctx context.Context, subject string, after subj
 	}
 }
 
-// reportDisplaced reports a version that has another number on the target. That is a failure if its
-// producers do not find it there.
+// reportDisplaced reports a version if it has another number on the target. That is only a note, unless the version is
+// live on the source and a producer's look-up does not find it on the target.
 func (c *copier) reportDisplaced(ctx context.Context, v, got Version) {
 	if got.Version == v.Version {
 		return
@@ -129,8 +129,8 @@ func (c *copier) compareSettings(subject string, after snapshot) {
 	}
 }
 
-// sameSchema reports whether one of the registry's versions has the schema of v. If their texts
-// differ, the registry decides.
+// sameSchema reports whether own, which is a version in this registry, has the schema of v. If their texts differ, it
+// asks the registry to look up v's schema, and compares the IDs.
 func (r *Registry) sameSchema(ctx context.Context, own, v Version) bool {
 	if own.Type == v.Type && own.Text == v.Text && slices.Equal(own.References, v.References) {
 		return true

@@ -34,11 +34,13 @@ type Definition struct {
 	avro     *avro.Definition
 	protobuf *protobuf.Definition
 	json     *jsonschema.Definition
-	// nearest is set if avro is Java's reading, and the nearest one is valid too.
+	// nearest is set for an Avro schema with two readings (see Readings). avro then has Java's reading, and nearest has
+	// the one with the most direct references, provided that this is valid.
 	nearest *avro.Definition
 }
 
-// Parse parses the schema in the readings that count for its compatibility.
+// Parse parses the schema. If Java's reading and the nearest one differ in their encoding, it parses both, so that
+// [Definition.Reads] can check both.
 func (r Readings) Parse() (*Definition, error) {
 	references, other := r.References()
 	d, err := Parse(r.root.Type, r.root.Schema, references)
@@ -130,8 +132,8 @@ func (d *Definition) Reads(writer *Definition) error {
 	return nil
 }
 
-// readsAvro compares Java's readings, and then the nearest ones. It does not compare one with the other,
-// because a schema's own two readings need not be compatible.
+// readsAvro compares the two schemas in Java's reading, and then both in the nearest reading. It never compares Java's
+// reading of one with the nearest of the other: even the two readings of one schema need not be compatible.
 func (d *Definition) readsAvro(writer *Definition, work *compat.Budget) *compat.Conflict {
 	found := d.avro.Reads(writer.avro, work)
 	if d.nearest == nil && writer.nearest == nil {

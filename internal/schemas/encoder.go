@@ -21,10 +21,11 @@ var ErrOtherType = errors.New("the type would change")
 
 // An Encoder converts JSON to the keys or values of one schema. It is not safe for concurrent use.
 type Encoder struct {
-	schema   Schema
-	guid     string // empty if the registry has no GUIDs
-	codec    codec.Codec
-	message  string
+	schema  Schema
+	guid    string // empty if the registry has no GUIDs
+	codec   codec.Codec
+	message string
+	// byName caches the encoder for each type of the schema. The name "" has the default one.
 	byName   map[string]codec.EncodeFunc
 	readings Readings
 }
@@ -63,7 +64,8 @@ func (e *Encoder) ID() int { return e.schema.ID }
 // Warning is [Readings.Warning] for the encoder's schema.
 func (e *Encoder) Warning() string { return e.readings.Warning() }
 
-// Replaces reports whether source has an ID or a GUID that is not known to be the encoder's.
+// Replaces reports whether encoding would give a record another schema than source, which it was decoded with. It is
+// false for a record that had no schema, and true if source has a GUID and the encoder's is unknown.
 func (e *Encoder) Replaces(source Schema) bool {
 	if source.GUID != "" {
 		return !strings.EqualFold(source.GUID, e.guid)
@@ -74,7 +76,8 @@ func (e *Encoder) Replaces(source Schema) bool {
 // Encode returns the key or value, with its prefix. It fails unless the text matches the schema.
 func (e *Encoder) Encode(text []byte) ([]byte, error) { return e.EncodeAs(text, Schema{}) }
 
-// EncodeAs is Encode for a text that was decoded with a schema. It keeps that type, or fails.
+// EncodeAs is like Encode, for a text that was decoded with the schema source. It encodes the text with the same format
+// and the same Avro type or Protobuf message, or fails with ErrOtherType.
 func (e *Encoder) EncodeAs(text []byte, source Schema) ([]byte, error) {
 	if !utf8.Valid(text) {
 		return nil, codec.ErrNotUTF8
@@ -93,6 +96,7 @@ func (e *Encoder) EncodeAs(text []byte, source Schema) ([]byte, error) {
 	return data, nil
 }
 
+// choose returns the encoder for the type that source names.
 func (e *Encoder) choose(source Schema) (_ codec.EncodeFunc, err error) {
 	switch {
 	case source.Type != "" && source.Type != e.schema.Type:

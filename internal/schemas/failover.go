@@ -20,8 +20,9 @@ const (
 	hedgeAfter = 500 * time.Millisecond
 )
 
-// failover sends a request to the servers of a registry in turn, beginning with the one that
-// last responded. It asks the next one while it still waits, unless the request is a PUT or a DELETE.
+// failover is an http.RoundTripper for a registry with several servers. It tries them in turn, beginning with the one
+// that last gave a final response. It moves on to the next server when one fails. For a GET or a POST, it also does so
+// after hedgeAfter, and then takes whichever final response comes first.
 type failover struct {
 	transport http.RoundTripper
 	urls      []*url.URL
@@ -41,8 +42,9 @@ func isTransient(status int) bool {
 	return status >= http.StatusInternalServerError || status == http.StatusRequestTimeout || status == http.StatusTooManyRequests
 }
 
-// isFinal reports whether a response comes from a registry that has understood the request. A
-// server with a wrong URL or other credentials must not become the preferred one.
+// isFinal reports whether a response comes from a registry that has understood the request: it is a success, or an
+// error with one of the registry's own codes, such as 40403. A server with a wrong URL or other credentials gives
+// neither, and must not become the preferred one.
 func (a attempt) isFinal() bool {
 	if a.resp.StatusCode < http.StatusMultipleChoices {
 		return true
@@ -52,11 +54,13 @@ func (a attempt) isFinal() bool {
 		refused.ErrorCode != 0 && refused.ErrorCode != a.resp.StatusCode
 }
 
+// RoundTrip implements http.RoundTripper. If no server gives a final response, it prefers a response that is not
+// transient, such as a plain 404 for an unknown route. Otherwise it returns the last failure.
 func (f *failover) RoundTrip(req *http.Request) (*http.Response, error) {
 	ctx, cancel := context.WithCancel(req.Context())
 	defer cancel()
 	results, first := make(chan attempt, len(f.urls)), int(f.preferred.Load())
-	var fallback *http.Response // for example, that no server has the route
+	var fallback *http.Response
 	for started, failed := 0, 0; ; {
 		var hedge <-chan time.Time
 		if started < len(f.urls) {
@@ -91,7 +95,8 @@ func (f *failover) RoundTrip(req *http.Request) (*http.Response, error) {
 	}
 }
 
-// send reads the body too, because a server can also hang in the middle of it.
+// send sends a request to the server at base. It reads the whole body, because a server can also hang in the middle of
+// it.
 func (f *failover) send(req *http.Request, base *url.URL) (resp *http.Response, body []byte, err error) {
 	target := base.JoinPath(req.URL.EscapedPath()) // #nosec G125 -- the path is escaped, and Validator refuses record names of only dots
 	if target, err = url.Parse(target.String() + "?" + req.URL.RawQuery); err != nil {

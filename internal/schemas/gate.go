@@ -10,9 +10,9 @@ import (
 // largeSource is the size in bytes above which a schema with its references counts as large.
 const largeSource = MaxBytes / 8
 
-// A Gate bounds the memory and the processors that parse schemas, which can take over a hundred times the
-// size of their text. It admits up to four callers. Only one of them has a large schema, so small schemas
-// never queue behind large ones.
+// A Gate limits how many callers parse schemas at once, because parsing is slow, and can take over a hundred times the
+// memory of the text. It admits two to four callers, depending on the processors. At most one of them has a large
+// schema, so small schemas never queue behind large ones.
 type Gate struct{ all, large *semaphore.Weighted }
 
 // NewGate returns a gate that nobody has entered.

@@ -11,10 +11,10 @@ import (
 	"github.com/iggykafka/gateway/internal/schemas/internal/syntax"
 )
 
-// A registry compares schemas in two ways. A registration must lose nothing, so it compares their
-// [Content]. But applications do not send the text that was registered, only what their library prints
-// for it. So a look-up compares meanings, which each format defines.
-// Several IDs can have one meaning, and the closest wins.
+// A registry compares schemas in two ways. A registration must lose nothing, so it compares their [Content]. A look-up
+// has to be more lenient: an application does not send the text that was registered, but what its library prints for
+// it. So a look-up compares meanings, which each format defines. Several stored schemas can have one meaning, and the
+// look-up then takes the one with the highest [Likeness].
 
 // Likeness is how close a requested schema is to a stored one. A higher value is closer.
 type Likeness int
@@ -22,9 +22,9 @@ type Likeness int
 const (
 	// Different schemas never match.
 	Different Likeness = iota
-	// Generated means that Avro's code generator for Java makes the requested schema of the stored one.
+	// Generated means that the requested schema is what Avro's code generator for Java makes of the stored one.
 	Generated
-	// Reprinted means that Karapace stores the requested schema as the stored one, which loses parts of it.
+	// Reprinted means that the stored schema is what Karapace stores for the requested one, with parts of it lost.
 	Reprinted
 	// SameMeaning means that the schemas differ only in how they are written.
 	SameMeaning
@@ -32,7 +32,8 @@ const (
 	SameFingerprint
 )
 
-// Identity is what a registry needs to recognize a schema. Only for Avro does it cover the references.
+// Identity has the digests by which a registry recognizes a schema. A digest that does not apply is zero, and matches
+// nothing. The digests cover the schema's references only for Avro.
 type Identity struct {
 	fingerprint, meaning syntax.Digest
 	// withoutJava is the meaning of an Avro schema without the attribute that the code generator adds.
@@ -41,19 +42,19 @@ type Identity struct {
 	withoutRules syntax.Digest
 	karapace     protobuf.KarapaceReprint
 	parses       bool
-	// A text has content, and a Protobuf descriptor has serialized, which covers its bytes. Protobuf in
-	// both forms has compiled, which is the result of protobuf.File.Content.
+	// content is the digest of the Content, for anything but a Protobuf descriptor. serialized is the digest of a
+	// descriptor's bytes. compiled is protobuf.File.Content, for Protobuf in both forms.
 	content, serialized, compiled syntax.Digest
 }
 
-// Identify takes the arguments of Parse, but also accepts a schema that Parse refuses, because
-// another registry may have stored it.
+// Identify returns the identity of a schema. It takes the arguments of Parse, but also accepts a schema that Parse
+// refuses, because another registry may have stored it.
 func Identify(format sr.SchemaType, text string, references []Reference) (id *Identity) {
 	id = &Identity{meaning: tokenMeaning(text)}
 	if len(text) > maxSchemaBytes {
 		return id
 	}
-	defer func() { _ = recover() }() // as in Parse; the tokens then decide
+	defer func() { _ = recover() }() // if a parser panics, the meaning stays that of the tokens
 	if format == sr.TypeProtobuf && protobuf.DecodeDescriptor(text) != nil {
 		data, _ := base64.StdEncoding.DecodeString(text) // it has just been decoded
 		id.serialized = sha256.Sum256(data)
@@ -63,7 +64,8 @@ func Identify(format sr.SchemaType, text string, references []Reference) (id *Id
 	}
 	d, err := Parse(format, text, references)
 	id.parses = err == nil
-	if err == nil && (format != sr.TypeAvro || syntax.WithoutComments(text) == text) { // 0.7.0 passed over Avro with comments
+	// Fingerprints must stay as in release 0.7.0, in which Avro with comments had none.
+	if err == nil && (format != sr.TypeAvro || syntax.WithoutComments(text) == text) {
 		id.fingerprint = d.Fingerprint
 	}
 	switch {
@@ -86,16 +88,16 @@ func Identify(format sr.SchemaType, text string, references []Reference) (id *Id
 
 func (id *Identity) isDescriptor() bool { return id.serialized != syntax.Digest{} }
 
-// SameContent reports whether a stored schema has all that a requested one has, and nothing else. A
-// descriptor has the content of the source code that it was compiled from, or that the registry serves it for.
+// SameContent reports whether a stored schema has all that the requested one has, and nothing else. A requested
+// descriptor matches stored source code if that compiles to it, or if the registry serves it as that code's descriptor.
 func (id *Identity) SameContent(stored *Identity) bool {
 	if id.isDescriptor() {
 		return id.compiled.Matches(stored.compiled) || id.serialized.Matches(stored.fingerprint)
 	}
-	return id.content.Matches(stored.content) && id.parses == stored.parses // a comment may lack its end
+	return id.content.Matches(stored.content) && id.parses == stored.parses // an unclosed comment changes only parses
 }
 
-// IsReprintOf reports whether Karapace stores this text for another one, or for that one's descriptor.
+// IsReprintOf reports whether this text is what Karapace stores for original, or for the descriptor of original.
 func (id *Identity) IsReprintOf(original *Identity) bool {
 	return id.reprintsSource(original) || id.reprintsDescriptor(original)
 }
@@ -123,7 +125,7 @@ func (id *Identity) Likeness(stored *Identity) Likeness {
 	return Different
 }
 
-// tokenMeaning is for a text with a syntax error. It ignores only white space and comments.
+// tokenMeaning is the meaning of a text that cannot be parsed: its tokens, without white space and comments.
 func tokenMeaning(text string) syntax.Digest {
 	var tokens []byte
 	l := syntax.Lexer{Rest: text}

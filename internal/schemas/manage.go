@@ -28,7 +28,8 @@ type notFound struct{ error }
 
 func (notFound) Is(target error) bool { return target == ErrNotFound }
 
-// explainFully is explain for a person, who needs the registry's whole message.
+// explainFully is like explain, but keeps up to 4,000 characters of the registry's message, for the user of a command.
+// The error for something that the registry does not have matches ErrNotFound.
 func explainFully(err error) error {
 	response, ok := errors.AsType[*sr.ResponseError](err)
 	switch {
@@ -144,7 +145,7 @@ func (r *Registry) Versions(ctx context.Context, subject string, deleted bool) (
 	})
 }
 
-// Newest returns the latest version of each subject.
+// Newest returns the latest version of each subject. That is a soft-deleted one if the subject has no other.
 func (r *Registry) Newest(ctx context.Context, subjects []string) ([]Version, error) {
 	return fetchEach(ctx, subjects, func(ctx context.Context, subject string) (Version, error) {
 		v, err := r.Version(ctx, subject, Latest, false)
@@ -156,6 +157,7 @@ func (r *Registry) Newest(ctx context.Context, subjects []string) ([]Version, er
 	})
 }
 
+// fetchEach calls fetch for all keys, eight at a time, and returns the results in the order of the keys.
 func fetchEach[Key, Result any](ctx context.Context, keys []Key, fetch func(context.Context, Key) (Result, error)) ([]Result, error) {
 	results := make([]Result, len(keys))
 	requests, ctx := errgroup.WithContext(ctx)

@@ -8,8 +8,9 @@ import (
 	"github.com/iggykafka/gateway/internal/schemas/internal/protobuf"
 )
 
-// Outline is a hash of the names in a schema. Schemas that are alike have the same one, and others
-// rarely do, so a registry indexes its schemas by it and parses only a few. It is valid in one process.
+// Outline is a hash of the names in a schema. Schemas with the same meaning have the same outline, and others rarely
+// do. So a registry indexes its schemas by outline, and a look-up has to parse only a few. The hash has a random seed,
+// so it must not be stored or sent to another process.
 type Outline uint64
 
 // OutlineOf takes one quick pass over a text, which need not be valid.

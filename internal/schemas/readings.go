@@ -15,22 +15,23 @@ import (
 	"github.com/iggykafka/gateway/internal/schemas/internal/syntax"
 )
 
-// An Avro schema can reach several versions of one type, as when Order refers to version 2 of Money, and
-// to a Buyer that still refers to version 1. A library uses one version throughout the schema, but they
-// choose differently. Confluent's Java client and server take the first that they meet, its Python client
-// takes the last, and this package prefers the nearest. Each choice is a reading of the schema.
+// An Avro schema can reach several versions of one type. For example, Order refers to version 2 of Money, and also to a
+// Buyer that still refers to version 1. Each library uses one version throughout the schema, but they choose
+// differently. Confluent's Java client and server take the first that they meet, and its Python client takes the last.
+// This package prefers the nearest, which is the one with the most direct reference. Each choice is a "reading" of the
+// schema.
 //
-// Avro's binary encoding has no tags, so a record that is decoded with another reading may have other
-// values without any error. Java's reading alone would reject Python's records, and would hide a breaking
-// change in the nearest version. To refuse such schemas would stop pipelines that work with Confluent.
-// So if Java's encoding differs from the nearest, look-ups and encoders use Java's, while validation,
-// decoding and compatibility checks use both.
+// Avro's binary encoding has no field tags, so a record that is decoded with another reading may get other values
+// without any error. Using only Java's reading would reject Python's records, and would hide a breaking change in the
+// nearest version. Refusing such schemas would stop pipelines that work with Confluent's registry. So if Java's reading
+// encodes records differently from the nearest, look-ups and encoders use Java's, while validation, decoding and
+// compatibility checks use both.
 
 // Readings has the references of a schema as each library collects them.
 type Readings struct {
 	root    sr.Schema
 	nearest *collection
-	// java and python are nil unless the schema is Avro, and the three choose different versions.
+	// java and python are set only for an Avro schema in which the readings choose different versions.
 	java, python *collection
 }
 
@@ -76,8 +77,8 @@ func (r Readings) SourceSize() int {
 	return max(size, SourceSize(r.root.Schema, r.java.found), SourceSize(r.root.Schema, r.python.found))
 }
 
-// References returns the references that identify the schema and encode its records. They are the
-// nearest, unless Java's give another encoding. Only then is other set, to the nearest.
+// References returns the references that identify the schema and encode its records. Normally those are the nearest
+// ones, and other is nil. If Java's reading has another encoding, references has Java's, and other has the nearest.
 func (r Readings) References() (references, other []Reference) {
 	if r.java == nil {
 		return r.nearest.found, nil
@@ -88,7 +89,7 @@ func (r Readings) References() (references, other []Reference) {
 	return r.java.found, r.nearest.found
 }
 
-// encoding is zero for a reading that is incomplete or cannot be parsed.
+// encoding identifies how a reading encodes records. It is zero if the reading is incomplete or cannot be parsed.
 func (r Readings) encoding(c *collection) syntax.Digest {
 	if c.err != nil {
 		return syntax.Digest{}
@@ -96,11 +97,11 @@ func (r Readings) encoding(c *collection) syntax.Digest {
 	return avro.Encoding(r.root.Schema, c.found)
 }
 
-// Ambiguity identifies the encodings of a schema's readings, of which Java's and Python's depend on the
-// order of its references. It is zero if all readings have one encoding.
+// Ambiguity identifies how each reading of a schema encodes records. It is zero if they all agree. Java's and Python's
+// readings depend on the order of the references, so two schemas that differ only in that order can differ in this.
 type Ambiguity struct{ java, python, nearest syntax.Digest }
 
-// Ambiguity parses the schema only if the readings choose different versions.
+// Ambiguity returns the schema's ambiguity. It parses the schema only if the readings choose different versions.
 func (r Readings) Ambiguity() Ambiguity {
 	if r.java == nil {
 		return Ambiguity{}
@@ -153,6 +154,7 @@ func (c eitherCodec) Validate(ctx context.Context, payload []byte) error {
 	return err
 }
 
+// Decode decodes with both readings, and returns Java's result unless the nearest reading fits the record better.
 func (c eitherCodec) Decode(payload []byte) (codec.Decoded, error) {
 	java, javaErr := c.Codec.Decode(payload)
 	nearest, nearestErr := c.nearest.Decode(payload)

@@ -20,12 +20,12 @@ var (
 	ErrLargeSchema    error = refusal{fmt.Errorf("the schema and its references exceed %d MiB", maxSchemaBytes>>20)}
 )
 
-// Resolver returns the schema that a reference names. Its methods collect all that a schema refers
-// to, directly or not. They differ if one name stands for several versions.
+// Resolver returns the schema that a reference names. Its methods collect all that a schema refers to, directly or not.
+// They differ in which version they choose if one name stands for several: see [Readings].
 type Resolver func(sr.SchemaReference) (sr.Schema, error)
 
-// Nearest prefers a schema's own references to those of its references, and so on. Among equally
-// near ones it takes the highest version, so their order never counts. The nearest come last.
+// Nearest prefers a schema's own references to those of its references, and so on. Among equally near ones it takes the
+// highest version, so the order in which they are listed never matters. The result has the nearest last.
 func (r Resolver) Nearest(root sr.Schema) ([]Reference, error) {
 	c := r.nearest(root)
 	return c.found, c.err
@@ -63,7 +63,8 @@ func (r Resolver) firstListed(root sr.Schema) *collection {
 	return c
 }
 
-// lastListed takes the last version that a depth-first search leaves, as Confluent's Python client does.
+// lastListed takes, of the versions with one name, the one that a depth-first search finishes last. Confluent's Python
+// client does the same.
 func (r Resolver) lastListed(root sr.Schema) *collection {
 	c := newCollection(r, root)
 	c.descendBackward(root, map[sr.SchemaReference]bool{})
@@ -71,6 +72,7 @@ func (r Resolver) lastListed(root sr.Schema) *collection {
 	return c
 }
 
+// collection has the references of one reading, as a search finds them. The search stops at the first error.
 type collection struct {
 	resolve Resolver
 	chosen  map[string]sr.SchemaReference // by name
@@ -93,7 +95,8 @@ func (c *collection) count(s sr.Schema) {
 	}
 }
 
-// fetch returns false for a name that it has seen, and after an error.
+// fetch chooses ref for its name, and resolves it. It returns false if the name has a version already, or after an
+// error.
 func (c *collection) fetch(ref sr.SchemaReference) (s sr.Schema, ok bool) {
 	earlier, seen := c.chosen[ref.Name]
 	if seen && earlier != ref {
@@ -112,6 +115,7 @@ func (c *collection) fetch(ref sr.SchemaReference) (s sr.Schema, ok bool) {
 	return s, c.err == nil
 }
 
+// descend searches depth first, and adds each reference after those that it refers to.
 func (c *collection) descend(from sr.Schema) {
 	for _, ref := range from.References {
 		if s, ok := c.fetch(ref); ok {
@@ -121,8 +125,9 @@ func (c *collection) descend(from sr.Schema) {
 	}
 }
 
-// descendBackward meets the references in the reverse of Python's order. Unlike Java, Python also follows
-// the references of the versions that it does not use. passed has those versions, up to a limit.
+// descendBackward runs Python's search in reverse, so that the first version that it meets is the one that Python
+// takes. Unlike Java, Python also follows the references of versions that it does not use. passed has the unused
+// versions that have been followed, up to a limit.
 func (c *collection) descendBackward(from sr.Schema, passed map[sr.SchemaReference]bool) {
 	for _, ref := range slices.Backward(from.References) {
 		s, ok := c.fetch(ref)

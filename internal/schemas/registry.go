@@ -34,14 +34,17 @@ type Registry struct {
 	http      *http.Client // it sends no credentials
 	transport *http.Transport
 	cache     *cache
-	// members has an entry without a codec for each schema that is known to belong to a subject.
+	// members caches which schemas are versions of which subjects. Its keys have schemaID.subjects set, and its entries
+	// have only a listing.
 	members *cache
-	// A load has a deadline, so it does not share its gate with the slow compilation of JSON Schemas.
+	// parsing admits the parsing that is part of a load, and compiling admits the later compilation of a JSON Schema.
+	// They are separate because compiling is slow, and callers wait for a load only until its deadline.
 	parsing, compiling *Gate
 }
 
 // Open returns a client without connecting. Its errors are of type *SettingError.
 func Open(s Settings) (*Registry, error) {
+	// The registry in this process is used only if no setting names or configures another.
 	local := s.Local != nil && s == Settings{Local: s.Local, Timeout: s.Timeout, Wait: s.Wait}
 	if local {
 		s.URL = anyRegistry
@@ -88,7 +91,8 @@ type compiled struct {
 	codec.Codec
 	format sr.SchemaType
 	size   int // of the codec, in bytes
-	// prepare must be called before a cached schema validates.
+	// prepare compiles a codec.Lazy on the first call, and charges its memory to the cache. It must be called before a
+	// cached schema validates a record.
 	prepare func()
 	// listing is set instead of the other fields in the entries of Registry.members.
 	listing *listing
@@ -132,6 +136,8 @@ func (r *Registry) schema(ctx context.Context, id schemaID) (_ sr.Schema, err er
 	return sr.Schema{}, explain(err)
 }
 
+// compile fetches the references of a schema, and builds its codec. If the schema is invalid in its usual readings, it
+// tries the references that Resolver.FirstListed chooses, with which the schema may have been registered.
 func (r *Registry) compile(ctx context.Context, schema sr.Schema, schemaContext string) (c compiled, _ Readings, _ error) {
 	resolver := r.resolver(ctx)
 	schema = withContext(schema, schemaContext)
@@ -157,13 +163,14 @@ func (r *Registry) compile(ctx context.Context, schema sr.Schema, schemaContext 
 	return c, readings, err
 }
 
+// compileReadings returns the codec of a schema, which is an eitherCodec if two readings count.
 func compileReadings(readings Readings) (compiled, error) {
 	references, other := readings.References()
 	c, err := newCompiled(readings.root, references)
 	if err != nil || other == nil {
 		return c, err
 	}
-	if nearest, err := newCompiled(readings.root, other); err == nil { // it need not be valid
+	if nearest, err := newCompiled(readings.root, other); err == nil { // if the nearest reading is invalid, Java's alone counts
 		c.Codec = eitherCodec{c.Codec, nearest.Codec}
 		c.size = c.Size()
 	}
@@ -187,7 +194,7 @@ func newCompiled(schema sr.Schema, references []Reference) (c compiled, err erro
 	return c, nil
 }
 
-// resolver fetches each version once, however many readings have it.
+// resolver returns a Resolver that fetches each version once, however many readings have it.
 func (r *Registry) resolver(ctx context.Context) Resolver {
 	fetched := map[sr.SchemaReference]sr.Schema{}
 	return func(ref sr.SchemaReference) (sr.Schema, error) {
@@ -237,8 +244,9 @@ func hasCode(err error, codes ...*sr.Error) bool {
 	return ok && slices.ContainsFunc(codes, func(e *sr.Error) bool { return e.Code == response.ErrorCode })
 }
 
-// explain shortens an error of the client. It leaves out response bodies that are not the
-// registry's own, because a proxy's error page may repeat the request's credentials.
+// explain turns an error of the client into a short message, and marks it as an outage or a refusal where that applies.
+// It leaves out response bodies that are not the registry's own, because a proxy's error page may repeat the request's
+// credentials.
 func explain(err error) error {
 	if response, ok := errors.AsType[*sr.ResponseError](err); ok {
 		status := fmt.Sprint(response.StatusCode, " ", http.StatusText(response.StatusCode))

@@ -1,20 +1,27 @@
-// Package schemas converts between JSON and the Avro, Protobuf and JSON Schema records of
-// Confluent's serializers, with the schemas of a Confluent-compatible registry. It also validates
-// such records, and manages a registry's subjects. For the gateway's own registry, [Parse] identifies
-// and compares schemas. Each format has a package in internal.
+// Package schemas converts between JSON and the Avro, Protobuf and JSON Schema records of Confluent's serializers, with
+// the schemas of a Confluent-compatible registry. It also validates such records, and manages a registry's subjects.
+// For the gateway's own registry, [Parse] identifies and compares schemas. Each format has a package in internal.
+//
+// # Terms
+//
+//   - A [Registry] is a client of any such registry. The gateway's own server is in package registry.
+//   - A schema context is a namespace of subjects and IDs, written before a subject, as in ":.sales:orders-value".
+//   - A reading is the set of references that one library chooses, if a schema reaches several versions of one type.
+//     See [Readings].
+//   - A listing is a registry's statement that a schema is a version of a subject.
+//   - A refusal is a failure that a retry would repeat. An outage is a failure of the registry as a whole.
 //
 // # Wire format
 //
-// A key or value starts with a zero byte and a 32-bit schema ID. Alternatively, the record header
-// __key_schema_id or __value_schema_id holds that prefix, or the byte 1 and the schema's GUID.
-// For Protobuf, the ID is followed by the indexes that select a message of the schema.
-// A Protobuf map that Python has registered in Karapace is converted to an array.
+// A key or value starts with a zero byte and a 32-bit schema ID. Alternatively, the record header __key_schema_id or
+// __value_schema_id holds that prefix, or the byte 1 and the schema's GUID. For Protobuf, the ID is followed by the
+// indexes that select a message of the schema. A Protobuf map that Python has registered in Karapace is converted to an
+// array.
 //
 // # Bounds
 //
-// Records are untrusted, and a few bytes can describe billions of values. Decoding therefore
-// stops at limits on input, output and nesting, which bound both its time and its memory.
-// Schemas are limited in size and number.
+// Records are untrusted, and a few bytes can describe billions of values. Decoding therefore stops at limits on input,
+// output and nesting, which bound both its time and its memory. Schemas are limited in size and number.
 package schemas
 
 import (
@@ -59,13 +66,14 @@ func (s Schema) String() string {
 // IsAvro reports whether the type is Avro.
 func (s Schema) IsAvro() bool { return s.Type == formatNames[sr.TypeAvro] }
 
-// schemaID is how a record refers to its schema.
+// schemaID identifies a schema by the number or the GUID that a record has. It is the key of both caches of a Registry.
 type schemaID struct {
 	number int
 	guid   string
 	// context is a schema context other than that of the registry's URL, as in ":.sales:".
 	context string
-	// subjects is set in the question whether the schema is a version of one of them.
+	// subjects is set only in the keys of Registry.members. Such a key asks whether the schema is a version of one of
+	// these subjects, which are joined with subjectSeparator.
 	subjects string
 }
 
@@ -80,9 +88,11 @@ func (id schemaID) String() string {
 type Decoded struct {
 	JSON   []byte // valid UTF-8, on one line
 	Schema Schema
-	// Incomplete describes a field that JSON lacks or has altered, or is ErrAmbiguous. It is nil otherwise.
+	// Incomplete is nil if JSON shows the record faithfully. Otherwise it describes a field that was left out or
+	// altered, or it is ErrAmbiguous.
 	Incomplete error
-	// Times are the first of the numbers that have one of Avro's logical types for time, in order.
+	// Times locates the numbers in JSON that have one of Avro's logical types for time, in order. In a record with very
+	// many, it has only the first ones.
 	Times []Time
 }
 
@@ -111,7 +121,8 @@ func (r *Registry) Decode(ctx context.Context, data, header []byte) (*Decoded, e
 	return &Decoded{JSON: d.JSON, Schema: schema, Incomplete: d.Incomplete, Times: d.Times}, nil
 }
 
-// withIndexes moves Protobuf's message indexes from a header to the payload.
+// withIndexes returns the payload in the form that the codec expects. If a header identifies a Protobuf schema, the
+// message indexes are in that header too, so they are put in front of the payload.
 func (c compiled) withIndexes(payload, header []byte) []byte {
 	if header == nil || c.format != sr.TypeProtobuf {
 		return payload
@@ -122,8 +133,8 @@ func (c compiled) withIndexes(payload, header []byte) []byte {
 
 var formatNames = map[sr.SchemaType]string{sr.TypeAvro: "Avro", sr.TypeProtobuf: "Protobuf", sr.TypeJSON: "JSON Schema"}
 
-// unframe returns the zero ID for data without a schema. Registries never assign the ID 0, which
-// is how small big-endian numbers begin.
+// unframe splits a key or value into its schema ID and its payload. It returns the zero ID for data without a schema.
+// That includes data whose prefix has the ID 0: registries never assign it, and small big-endian numbers begin so.
 func unframe(data, header []byte) (id schemaID, payload []byte, err error) {
 	switch {
 	case data == nil:
@@ -137,7 +148,7 @@ func unframe(data, header []byte) (id schemaID, payload []byte, err error) {
 			err = errors.New("the record's schema ID header is not valid")
 		}
 	}
-	if id.number < 0 || id.number > math.MaxInt32 { // Confluent's registry would respond as to a wrong URL
+	if id.number < 0 || id.number > math.MaxInt32 { // for such an ID, Confluent's registry responds as if its URL were wrong
 		err = fmt.Errorf("%v cannot exist; was the record written without a schema registry's serializer?", id)
 	}
 	return id, payload, err

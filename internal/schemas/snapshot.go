@@ -40,7 +40,8 @@ const (
 	modeImport    = "IMPORT"
 )
 
-// snapshot reads some subjects. It fails only if the registry as a whole does.
+// snapshot reads some subjects, and the registry's own settings. It fails only if the registry stops responding. Other
+// errors are recorded in subjectState.unread.
 func (r *Registry) snapshot(ctx context.Context, subjects []string) (snapshot, error) {
 	global, err := r.settings(ctx, "")
 	var unread []error
@@ -70,7 +71,8 @@ func (r *Registry) snapshot(ctx context.Context, subjects []string) (snapshot, e
 	return s, err
 }
 
-// checkResponding tells the failure of a registry from that of one request.
+// checkResponding is called after a request has failed, to find out whether the whole registry has. It asks for the
+// global config, and returns the error of that request.
 func (r *Registry) checkResponding(ctx context.Context) error {
 	return explainFully(r.client.Compatibility(ctx)[0].Err)
 }

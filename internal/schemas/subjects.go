@@ -40,10 +40,10 @@ const subjectSeparator = "\x00"
 
 var errNotInSubject = refusal{errors.New("not a version of the subject")}
 
-// maxLag is how long one server of a registry may lack a schema that another has listed.
+// maxLag is how long one server of a registry is assumed to lack a schema that another server knows already.
 const maxLag = time.Minute
 
-// A listing is a registry's statement that a schema belongs to a subject.
+// A listing is a registry's statement that a schema is a version of a subject. Registry.members caches listings.
 type listing struct {
 	at time.Time
 	// context is set if an alias has led to another schema context.
@@ -61,24 +61,27 @@ func (l *listing) noteServed() {
 // mayLag reports whether a 404 for the schema suggests a server that lags, and not a deletion.
 func (l *listing) mayLag() bool { return !l.served.Load() && time.Since(l.at) < maxLag }
 
-// listedSchema returns a schema that the entry member of r.members has listed.
+// listedSchema returns the schema that a listing is about. member is the listing's key in r.members.
 //
-// A listing outlasts the compiled schema, so the registry may since have deleted the schema permanently.
-// That must reject the record: a retriable error would hold up the producer's valid records behind it.
-// But the same 404 comes from a server that has not yet learned of a new schema, and then a retry helps.
+// The registry may respond with 404 although it has listed the schema, for two reasons. The schema may have been
+// deleted permanently since, because a listing can stay in the cache longer than the compiled schema. The record must
+// then be rejected for good: a retriable error would hold up the producer's valid records behind it. Or the request may
+// have reached a server that has not yet learned of a new schema, and then a retry helps. listing.mayLag decides which
+// is assumed.
 func (r *Registry) listedSchema(ctx context.Context, from Origin, member schemaID, listed *listing) (compiled, error) {
 	c, err := r.cache.get(ctx, from, schemaID{number: member.number, guid: member.guid, context: listed.context})
 	switch {
 	case err == nil:
 		listed.noteServed()
 	case errors.Is(err, errNoSuchSchema) && listed.mayLag():
-		err = errors.New(err.Error()) // no longer a refusal
+		err = errors.New(err.Error()) // drop the type refusal, so that the producer retries
 	case errors.Is(err, errNoSuchSchema):
 		r.members.forget(member)
 	}
 	return c, err
 }
 
+// loadMember is the load function of r.members.
 func (r *Registry) loadMember(ctx context.Context, id schemaID) (compiled, error) {
 	schemaContext, err := r.checkMember(ctx, id)
 	return compiled{listing: &listing{at: time.Now(), context: schemaContext}}, err
@@ -111,7 +114,8 @@ func (r *Registry) checkMember(ctx context.Context, id schemaID) (string, error)
 	return "", errNotInSubject
 }
 
-// checkID ignores the contexts of the listed subjects, because an ID belongs to one context.
+// checkID returns errNotInSubject unless the ID is a version of one of the subjects. It ignores the contexts in the
+// subjects that the registry lists, because an ID belongs to one context.
 func (r *Registry) checkID(ctx context.Context, id int, subjects []string) error {
 	versions, err := r.client.SchemaVersionsByID(ctx, id)
 	if err != nil && !hasCode(err, sr.ErrSchemaNotFound) { // Karapace returns an empty list instead
@@ -125,7 +129,8 @@ func (r *Registry) checkID(ctx context.Context, id int, subjects []string) error
 	return errNotInSubject
 }
 
-// checkGUID leaves aliases and contexts to the registry, which resolves them in a path.
+// checkGUID is like checkID for a GUID. It looks the schema up under each subject. The registry itself resolves aliases
+// and contexts in such a request.
 func (r *Registry) checkGUID(ctx context.Context, guid string, subjects []string) error {
 	schema, err := r.schema(ctx, schemaID{guid: guid})
 	if err != nil {
@@ -142,7 +147,8 @@ func (r *Registry) checkGUID(ctx context.Context, guid string, subjects []string
 	return errNotInSubject
 }
 
-// alias returns "" if the subject has no config, or if the gateway may not read configs.
+// alias returns the subject for which a subject is an alias. It returns "" if there is none, if the subject has no
+// config, or if the gateway may not read configs.
 func (r *Registry) alias(ctx context.Context, subject string) (string, error) {
 	config := r.client.Compatibility(ctx, subject)[0]
 	if status := statusOf(config.Err); config.Err == nil || status != 0 && !isTransient(status) {

@@ -12,7 +12,7 @@ import (
 	"github.com/iggykafka/gateway/internal/schemas/internal/codec"
 )
 
-// ErrUnavailable marks an error of Registry.Validator that says nothing about the record.
+// ErrUnavailable marks an error of Registry.Validator that is no verdict on the record, which may be valid.
 var ErrUnavailable = errors.New("the schema could not be looked up")
 
 // A Validator checks one value whose schema has been found.
@@ -60,6 +60,7 @@ func (r *Registry) Validator(ctx context.Context, from Origin, strategies []Stra
 	case len(data) > codec.MaxInput:
 		return Validator{}, errInputTooLarge
 	}
+	// Strategies other than TopicName derive the subject from the record's type name, which only its schema can tell.
 	var names, subjects []string
 	if slices.ContainsFunc(strategies, func(s Strategy) bool { return s != TopicName }) {
 		c, err := r.cache.get(ctx, from, id)
@@ -91,6 +92,7 @@ func (r *Registry) Validator(ctx context.Context, from Origin, strategies []Stra
 	return Validator{c.Codec, c.format, id, c.withIndexes(payload, header)}, nil
 }
 
+// lookupError marks an error with ErrUnavailable, unless it is a refusal, which a retry would repeat.
 func lookupError(id schemaID, err error) error {
 	if errors.As(err, new(refusal)) {
 		return fmt.Errorf("%v: %w", id, err)

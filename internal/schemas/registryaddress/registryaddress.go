@@ -18,9 +18,8 @@ import (
 
 const tag = 20002
 
-// Header is in every response of the registry, and has the [Digest] of its cluster's ID. Behind a
-// port mapping, the registry's port may lead to another server, which must get neither credentials
-// nor changes.
+// Header is in every response of the registry, and has the [Digest] of its cluster's ID. A client checks it before it
+// sends credentials or changes: behind a port mapping, the port that the broker names may lead to another server.
 const Header = "Kafka-Gateway-Cluster"
 
 // Digest identifies a cluster without revealing its ID to an unauthenticated client.
@@ -42,8 +41,8 @@ func (s Source) Answer(req *kmsg.DescribeClusterRequest, resp *kmsg.DescribeClus
 // ErrNone means that the broker has no registry, or is of a release that does not name it.
 var ErrNone = errors.New("the cluster names no built-in schema registry")
 
-// Ask returns the URL of a broker's registry, and the value of Header to expect there. host is the
-// name under which the client reaches the broker, and is the only one that Ask ever returns.
+// Ask returns the URL of a broker's registry, and the value of Header to expect there. host is the name under which the
+// client reaches the broker. The URL always has that host, and takes only its scheme and port from the broker.
 func Ask(ctx context.Context, broker kmsg.Requestor, host string) (_ *url.URL, digest string, err error) {
 	req := kmsg.NewPtrDescribeClusterRequest()
 	req.UnknownTags.Set(tag, []byte{0})

@@ -1,4 +1,8 @@
 // Package avro converts Avro records to and from JSON, and identifies and compares Avro schemas.
+//
+// Three hashes serve a registry. Outline covers only a few names, and finds candidates without parsing.
+// Definition.Meaning covers what Avro's libraries keep of a schema. Encoding covers only what determines the bytes of a
+// record.
 package avro
 
 import (
@@ -14,13 +18,13 @@ import (
 	"github.com/iggykafka/gateway/internal/schemas/internal/syntax"
 )
 
-// avroType is a node of a schema in which names are resolved, so it may have cycles. The root
-// converts the schema's records.
+// avroType is a type in a parsed schema. Names are resolved to their types, so a recursive schema has cycles. The root
+// type decodes and encodes the schema's records.
 type avroType struct {
 	kind    string
 	name    string          // the full name, or the kind
 	logical string          // empty if the annotation is not valid
-	time    *codec.TimeKind // nil unless the logical type is one of those
+	time    *codec.TimeKind // nil unless the logical type is a date, a time or a timestamp
 	symbols []string
 	fields  []avroField
 	// otherNames are the full names of a named type's aliases.
@@ -29,11 +33,13 @@ type avroType struct {
 	// children are the branches of a union, or the element of an array or map.
 	children               []*avroType
 	size, precision, scale int
-	// tagged is set for a union whose values do not show their branch.
+	// tagged is set for a union with several branches besides null. The JSON of its values has a "tag" that names the
+	// branch, as in {"int": 5}. The values of other unions are written bare.
 	tagged bool
-	// definition is the same for all uses of a named type, and nil for other types.
+	// definition points to the place where a named type is defined. Each use of the name is a copy of that avroType, so
+	// this pointer is what identifies the type. It is nil for types without a name.
 	definition *avroType
-	// written is the type's JSON. A codec does not keep it.
+	// written is the JSON from which the type was parsed. It is set only with avroParser.keepJSON, so not in a codec.
 	written *syntax.Node
 }
 
@@ -53,8 +59,9 @@ const (
 
 var avroPrimitives = []string{"null", "boolean", "int", "long", "float", "double", "bytes", "string"}
 
-// NewCodec reads only what determines the encoding. Registries accept names, defaults and
-// annotations that the specification does not, and Avro libraries refuse such schemas.
+// NewCodec returns the codec of a schema. It reads only what determines the encoding, and checks little else.
+// Registries accept names, defaults and annotations that the specification forbids and that Avro's libraries refuse,
+// and the records of such schemas must stay readable.
 func NewCodec(text string, references []syntax.Reference) (codec.Codec, error) {
 	p := new(avroParser)
 	root, err := p.parseAll(text, references)
@@ -71,6 +78,8 @@ type avroCodec struct {
 
 func (c avroCodec) Size() int { return c.bytes }
 
+// avroParser builds the types of a schema and its references. It collects the definitions and the uses of names, and
+// connects them at the end.
 type avroParser struct {
 	keepJSON bool
 	named    map[string]*avroType
@@ -85,6 +94,7 @@ type avroUse struct {
 	offset    int64
 }
 
+// parseAll parses the references and then the schema, and returns the schema's root type.
 func (p *avroParser) parseAll(text string, references []syntax.Reference) (*avroType, error) {
 	p.named = map[string]*avroType{}
 	referenced := map[string]*avroType{}
@@ -97,7 +107,8 @@ func (p *avroParser) parseAll(text string, references []syntax.Reference) (*avro
 			referenced[t.name] = t
 		}
 	}
-	maps.Copy(p.named, referenced) // a reference to a type counts, even if another one contains a copy
+	// If a type is a reference of its own, that definition wins over a copy that is nested in another reference.
+	maps.Copy(p.named, referenced)
 	usesInReferences := len(p.uses)
 	root, err := p.parseText(text)
 	if err != nil {
@@ -158,6 +169,7 @@ func (p *avroParser) parse(n syntax.Node, namespace string) *avroType {
 	return t
 }
 
+// define fills in a named type, and registers it under its full name.
 func (p *avroParser) define(t *avroType, n syntax.Node, namespace string) {
 	if own, ok := n.Get("namespace").Token.(string); ok {
 		namespace = own
@@ -185,12 +197,13 @@ func (p *avroParser) define(t *avroType, n syntax.Node, namespace string) {
 	}
 }
 
-// annotate ignores an invalid logical type, as the specification requires.
+// annotate sets the logical type. It ignores an invalid one, as the specification requires.
 func (t *avroType) annotate(n syntax.Node) {
 	valid, logical := true, n.Get("logicalType").Text()
 	switch logical {
 	case avroDecimal:
 		t.precision, t.scale = attribute(n, "precision"), attribute(n, "scale")
+		// A fixed type of n bytes has 8n-1 bits besides the sign, which must hold all digits of the precision.
 		valid = t.precision > 0 && t.scale >= 0 && t.scale <= min(t.precision, maxDecimal) &&
 			(t.kind == "bytes" || t.kind == "fixed" && float64(t.precision) <= (8*float64(t.size)-1)*math.Log10(2))
 	case avroBigDecimal:

@@ -60,11 +60,14 @@ func (c *avroComparison) reads(r, w *avroType) *compat.Conflict {
 	return nil
 }
 
+// sameName reports whether two types have the same name apart from their namespaces, or r has w's name as an alias.
 func (c *avroComparison) sameName(r, w *avroType) bool {
 	short := func(name string) string { return name[strings.LastIndexByte(name, '.')+1:] }
 	return short(r.name) == short(w.name) || c.Spend(len(r.otherNames)) && slices.Contains(r.otherNames, w.name)
 }
 
+// readsInUnion checks that some branch of the reader's union r reads w. Failing that, it returns the conflict of the
+// last branch that has a fitting type.
 func (c *avroComparison) readsInUnion(r, w *avroType) (closest *compat.Conflict) {
 	c.Spend(len(r.children))
 	for _, branch := range r.children {

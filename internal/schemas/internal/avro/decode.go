@@ -38,18 +38,19 @@ func (t *avroType) Validate(_ context.Context, payload []byte) error {
 	return err
 }
 
-// avroDecoder consumes binary Avro and appends JSON. After its first error it reads only zeros.
+// avroDecoder consumes binary Avro from in, and appends JSON to out. After its first error it reads only zeros, so its
+// callers need not check each read.
 //
-// Avro libraries build the whole value first and have no limit on its size: with nested arrays
-// of nulls, a kilobyte decodes to millions of values.
+// An Avro library would not do here. Those build the whole value first, and have no limit on its size: with nested
+// arrays of nulls, a kilobyte decodes to millions of values.
 type avroDecoder struct {
 	in, out []byte
 	err     error
-	// validating writes only enough to count toward the limit, and refuses values that only
-	// some libraries can read.
+	// validating is set if the JSON is not needed. The decoder then writes only punctuation and simple values, counts
+	// them toward the limit on output, and discards them. It also refuses values that only some libraries can read.
 	validating bool
-	dropped    int    // the bytes of out that a validation has only counted
-	field      string // the one that is being read
+	dropped    int    // the bytes that a validation has discarded from out
+	field      string // the name of the field that is being read
 	replaced   error  // about the first string that is not UTF-8
 	times      []codec.Time
 }
@@ -142,6 +143,7 @@ func (w *avroDecoder) record(t *avroType, depth int) {
 	w.write("}")
 }
 
+// blocks reads an array or a map. Avro writes those as blocks, each with its count, and ends them with the count 0.
 func (w *avroDecoder) blocks(t *avroType, depth int) {
 	begin, end := "[", "]"
 	separator := ""
@@ -240,6 +242,7 @@ func (w *avroDecoder) float(f float64, bits int) {
 	}
 }
 
+// require fails a validation if a value is not valid. Decoding tolerates such a value.
 func (w *avroDecoder) require(valid bool, t *avroType) {
 	if !valid && w.validating {
 		w.fail(fmt.Errorf("%s is not a valid %s", cmp.Or(w.field, "the value"), t.kind))

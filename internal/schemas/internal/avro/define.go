@@ -59,9 +59,9 @@ func checkAvroLimits(n syntax.Node, depth int) error {
 	return nil
 }
 
-// avroNormalizer rewrites a schema with full names, and notes its first flaw. Unlike the
-// specification's Parsing Canonical Form, it keeps defaults and all other attributes. Like other
-// registries, it accepts any default.
+// avroNormalizer rewrites a schema with full names, to compute its fingerprint. On the way, it notes the first
+// violation of the specification, and the invalid names. Unlike the specification's Parsing Canonical Form, it keeps
+// defaults and all other attributes. Like other registries, it accepts any default.
 type avroNormalizer struct {
 	text         string
 	defined      map[string]bool
@@ -69,6 +69,7 @@ type avroNormalizer struct {
 	invalidNames []InvalidName
 }
 
+// require records a flaw at a node unless ok is true. Only the first flaw is kept.
 func (a *avroNormalizer) require(at syntax.Node, ok bool, format string, args ...any) {
 	if !ok && a.flaw == nil {
 		a.flaw = syntax.AtLine(a.text, at.Offset, fmt.Errorf(format, args...))
@@ -122,6 +123,7 @@ func (a *avroNormalizer) union(n syntax.Node, namespace string) []any {
 	return branches
 }
 
+// named checks the definition of a named type, and normalizes its attributes in out.
 func (a *avroNormalizer) named(n syntax.Node, namespace string, out map[string]any) {
 	if own, ok := n.Get("namespace").Token.(string); ok {
 		namespace = own
@@ -161,6 +163,7 @@ func (a *avroNormalizer) named(n syntax.Node, namespace string, out map[string]a
 	}
 }
 
+// distinct checks that the fields or symbols of the type owner have valid and distinct names.
 func (a *avroNormalizer) distinct(names []syntax.Node, what, owner string) {
 	seen := map[string]bool{}
 	for _, n := range names {
@@ -172,7 +175,7 @@ func (a *avroNormalizer) distinct(names []syntax.Node, what, owner string) {
 	}
 }
 
-// InvalidName is the name of a type, field or symbol, or a part of a namespace.
+// InvalidName is a name that Avro's rules forbid: that of a type, field or symbol, or a part of a namespace.
 type InvalidName struct {
 	Name   string
 	text   string

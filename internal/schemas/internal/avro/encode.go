@@ -18,8 +18,8 @@ import (
 	"github.com/iggykafka/gateway/internal/util/parse"
 )
 
-// Encoder reads what decode writes, and unions with or without their tag. A name selects a
-// branch if the schema is a union.
+// Encoder returns a function that encodes the JSON which Decode writes. It accepts a union's value with or without the
+// tag that names its branch. If the schema is a union, name selects a branch.
 func (t *avroType) Encoder(name string) (codec.EncodeFunc, error) {
 	var prefix []byte
 	if i := slices.IndexFunc(t.children, func(b *avroType) bool { return b.name == name }); i >= 0 && t.kind == "union" {
@@ -151,7 +151,8 @@ func (e avroEncoder) block(dst []byte, element *avroType, n syntax.Node) (_ []by
 	return append(dst, 0), nil
 }
 
-// union first tries the form that decode writes, because a map or record can look like a tag.
+// union writes a union's branch and value. An object with one key, such as {"string": "a"}, can be a tagged value, or a
+// bare map or record. So union prefers the form that Decode writes for this union.
 func (e avroEncoder) union(dst []byte, t *avroType, n syntax.Node) ([]byte, error) {
 	tag := -1
 	if len(n.Keys) == 1 && !e.inDefault {
@@ -165,8 +166,8 @@ func (e avroEncoder) union(dst []byte, t *avroType, n syntax.Node) ([]byte, erro
 	return e.value(binary.AppendVarint(dst, int64(tag)), t.children[tag], n.Children[0])
 }
 
-// branch returns the index for a tag, or -1. Some libraries add the logical type to the tag, or
-// leave out the namespace.
+// branch returns the index of the branch that a tag names, or -1. Some libraries add the logical type to the tag, or
+// leave out the namespace. Such a tag is accepted if it fits only one branch.
 func (t *avroType) branch(tag string) int {
 	var similar []int
 	for i, b := range t.children {
@@ -182,8 +183,9 @@ func (t *avroType) branch(tag string) int {
 	return similar[0]
 }
 
-// untagged takes the first branch that fits a scalar, and the only one that fits an object. Types
-// that round come last, except in a default.
+// untagged encodes a union's value that has no tag, by trying each branch. An object must fit exactly one branch. Any
+// other value takes the first branch that fits, and double and float are tried last, because they round. A default
+// always takes the first branch that fits, in the schema's order.
 func (e avroEncoder) untagged(t *avroType, n syntax.Node) (data []byte, _ error) {
 	var fitting, reasons []string
 	branches := slices.Clone(t.children)

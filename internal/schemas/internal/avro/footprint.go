@@ -6,10 +6,11 @@ import (
 	"github.com/iggykafka/gateway/internal/schemas/internal/syntax"
 )
 
-// The memory in bytes of what a JSON value is parsed to. Any value in an array may be the branch of a union.
+// The estimated memory in bytes of a parsed member of a JSON object, and of a parsed item of an array. An item costs
+// more, because it may be the branch of a union, and so become a type of its own.
 const memberBytes, itemBytes = 100, 260
 
-// maxTokens is above the count in an ordinary schema of 2 MiB.
+// maxTokens limits the tokens of a schema. An ordinary schema of 2 MiB has fewer.
 const maxTokens = 750_000
 
 func parseSchemaJSON(text string) (syntax.Node, error) {
@@ -22,11 +23,13 @@ func parseSchemaJSON(text string) (syntax.Node, error) {
 // footprint estimates the memory of a schema from its JSON, before its types are built.
 type footprint struct {
 	bytes int
-	// names is what the namespaces add to the names inside them.
+	// names is an upper bound for the bytes that namespaces add to full names. A namespace is written once, but is
+	// repeated in the full name of every type inside it.
 	names int
 }
 
-// add counts a value inside namespaces of which the longest has the given length.
+// add adds a JSON value and all that it contains. namespace is the length of the longest namespace that encloses the
+// value. Any simple value other than a primitive type may be a name, and is charged that length.
 func (f *footprint) add(n syntax.Node, namespace int) {
 	for i, key := range n.Keys { // a key can be repeated
 		switch text := n.Children[i].Text(); key {

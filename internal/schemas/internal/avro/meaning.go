@@ -24,8 +24,8 @@ func (d *Definition) Meaning(ignoredAttributes ...string) syntax.Digest {
 	return syntax.Digest(h.out.Sum(nil))
 }
 
-// avroStructure has the attributes that avroType represents. Libraries drop them from the kinds of
-// types to which they do not apply.
+// avroStructure has the attributes that are hashed from the fields of avroType, and not from the JSON. So they do not
+// count on a kind of type to which they do not apply, just as libraries drop them there.
 var avroStructure = []string{"type", "name", "namespace", "aliases", "fields", "symbols", "items", "values", "size"}
 
 type avroHasher struct {
@@ -62,6 +62,7 @@ func (h avroHasher) add(t *avroType) {
 	fmt.Fprint(h.out, ")")
 }
 
+// attributes returns the other attributes of a type, without those that libraries drop or treat as absent.
 func (h avroHasher) attributes(t *avroType) map[string]syntax.Node {
 	all := t.written.ByKey()
 	for _, key := range h.ignored {
@@ -71,7 +72,7 @@ func (h avroHasher) attributes(t *avroType) map[string]syntax.Node {
 		delete(all, "doc")
 	}
 	if aliases, ok := t.written.Lookup("aliases"); ok && aliases.Token != syntax.Array && t.definition != nil {
-		all["aliases"] = aliases // as for a field
+		all["aliases"] = aliases // malformed aliases count, as in fieldAttributes
 	}
 	if t.kind == "enum" && t.defaultSymbol == "" {
 		delete(all, "default")
@@ -86,10 +87,11 @@ func (h avroHasher) attributes(t *avroType) map[string]syntax.Node {
 	return all
 }
 
+// fieldAttributes returns the attributes of a field in normalized form, apart from its type and its list of aliases.
 func fieldAttributes(field syntax.Node, kind string) map[string]syntax.Node {
 	all := field.ByKey()
 	delete(all, "type")
-	if all["aliases"].Token == syntax.Array { // libraries refuse anything else, so its repair is a change
+	if all["aliases"].Token == syntax.Array { // libraries refuse any other value, so correcting it changes the meaning
 		delete(all, "aliases")
 	}
 	if all["doc"].Text() == "" {
@@ -111,7 +113,7 @@ func fieldAttributes(field syntax.Node, kind string) map[string]syntax.Node {
 	return all
 }
 
-// needInteger keeps 2.0 apart from 2 in an attribute for which libraries accept only the latter.
+// needInteger makes 2.0 hash differently from 2, for an attribute in which libraries accept only an integer.
 func needInteger(attributes map[string]syntax.Node, key string) {
 	if number, ok := attributes[key].Token.(json.Number); ok && !syntax.IsInteger(number) {
 		attributes[key] = syntax.Node{Token: "not an integer: " + syntax.CanonicalNumber(number)}

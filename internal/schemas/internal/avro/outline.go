@@ -12,7 +12,8 @@ func Outline(text string) uint64 {
 	return avroOutline(l, l.Next(), 0)
 }
 
-// avroOutline covers the name of the first named type, and those of its fields.
+// avroOutline hashes the name of the first named type, and the names of its fields. first is the first token of the
+// JSON value, which it consumes.
 func avroOutline(l *syntax.Lexer, first string, depth int) (sum uint64) {
 	if first != "{" && first != "[" || depth > syntax.MaxSchemaDepth {
 		l.Skip(first)

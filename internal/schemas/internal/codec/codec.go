@@ -26,7 +26,8 @@ var (
 // NotUTF8 is ErrNotUTF8 for a field.
 func NotUTF8(field string) error { return fmt.Errorf("%s has bytes that are not UTF-8", field) }
 
-// Wire reads and writes the prefix. It has no state.
+// Wire reads and writes the prefix with the schema ID that Confluent's serializers put before a payload. It has no
+// state.
 var Wire sr.ConfluentHeader
 
 // A Codec converts the payloads of one schema. It is safe for concurrent use.
@@ -47,9 +48,10 @@ type Codec interface {
 	Encoder(name string) (EncodeFunc, error)
 }
 
-// Lazy is a Codec that needs more memory than its Size to validate or encode.
+// Lazy is a Codec that can decode at once, but has to compile its schema before it can validate or encode.
 type Lazy interface {
-	// Compile prepares for that, and returns the further bytes. Validate reports its errors.
+	// Compile does that work once, and returns the memory that it adds to Size, in bytes. If it fails, Validate reports
+	// the error.
 	Compile() int
 }
 
@@ -61,8 +63,8 @@ type Decoded struct {
 	JSON []byte // valid UTF-8, on one line
 	// Name is the full name of the Avro type or Protobuf message, if there is one.
 	Name string
-	// Incomplete describes a field that JSON lacks or has altered. It is nil if there is none.
+	// Incomplete describes a field that was left out of JSON or altered. It is nil if there is none.
 	Incomplete error
-	// Times are the first of the numbers that have a logical type for time, in order.
+	// Times locates the numbers in JSON that have a logical type for time, in order. Their count is limited.
 	Times []Time
 }

@@ -1,4 +1,9 @@
 // Package protobuf converts Protobuf records to and from JSON, and identifies and compares Protobuf schemas.
+//
+// A schema is either source code or a descriptor, which is a compiled file in base64. A record names its message by a
+// list of indexes: [1, 0] is the first message that is nested in the second. For each map field, the compiler adds a
+// nested message, the map's "entry". Serializers disagree on whether those entries count in the indexes: see
+// Codec.read.
 package protobuf
 
 import (
@@ -24,7 +29,8 @@ import (
 type Codec struct {
 	file  protoreflect.FileDescriptor
 	types protobufTypes
-	// hidesEntries is set if the registry shows maps without the messages for their entries.
+	// hidesEntries is set if the registry's text has map fields whose entries are not written out as messages. The
+	// numbering without entries is then tried first.
 	hidesEntries bool
 	// mayRequire is set unless all files are proto3, which has no required fields.
 	mayRequire bool
@@ -59,7 +65,7 @@ func numbered(messages protoreflect.MessageDescriptors, skipEntries bool) (all [
 	return all
 }
 
-// at returns nil if the indexes select no message that a record can have.
+// at returns the message that the indexes select. It returns nil if there is none, or if that is a map's entry.
 func (s Codec) at(indexes []int, skipEntries bool) (m protoreflect.MessageDescriptor) {
 	messages := s.file.Messages()
 	for _, i := range indexes {
@@ -72,9 +78,11 @@ func (s Codec) at(indexes []int, skipEntries bool) (m protoreflect.MessageDescri
 	return m
 }
 
-// read unmarshals a payload. Java's serializer numbers the messages that the schema's text
-// shows, and those for Go and Python also count map entries. The registry's form decides,
-// unless the record fits only the other numbering.
+// read unmarshals a payload, which begins with its message indexes.
+//
+// Java's serializer numbers only the messages that the schema's text shows, while those for Go and Python also count
+// the entries of maps. So the indexes can select two different messages. read takes the numbering that hidesEntries
+// suggests, unless the record fits only the message of the other numbering.
 func (s Codec) read(payload []byte, limit sizeLimit) (*protobufRecord, error) {
 	indexes, payload, err := codec.Wire.DecodeIndex(payload, codec.MaxDepth)
 	if err != nil {
@@ -93,7 +101,7 @@ func (s Codec) read(payload []byte, limit sizeLimit) (*protobufRecord, error) {
 	return r, nil
 }
 
-// Names has a second result if the two numberings of read select different messages.
+// Names returns the name of the payload's message, or two names if the two numberings (see read) select different ones.
 func (s Codec) Names(payload []byte) (names []string) {
 	indexes, _, _ := codec.Wire.DecodeIndex(payload, codec.MaxDepth) // invalid ones select nothing
 	for _, skipEntries := range []bool{s.hidesEntries, !s.hidesEntries} {
@@ -155,6 +163,7 @@ func (s Codec) Encoder(name string) (codec.EncodeFunc, error) {
 	if err != nil {
 		return nil, err
 	}
+	// Walk up from the message to the file, and collect the index at each level.
 	var indexes []int
 	for m := descriptor; m != nil; {
 		siblings := s.file.Messages()

@@ -8,7 +8,8 @@ import (
 	"github.com/iggykafka/gateway/internal/schemas/internal/compat"
 )
 
-// protobufEncodings maps each type to one of those that can read each other's values.
+// protobufEncodings groups the types that can read each other's values, by mapping each to one representative of its
+// group. A type that is missing represents itself.
 var protobufEncodings = map[protoreflect.Kind]protoreflect.Kind{
 	protoreflect.Uint32Kind: protoreflect.Int32Kind, protoreflect.Int64Kind: protoreflect.Int32Kind, protoreflect.Uint64Kind: protoreflect.Int32Kind,
 	protoreflect.BoolKind: protoreflect.Int32Kind, protoreflect.EnumKind: protoreflect.Int32Kind,
@@ -89,7 +90,8 @@ func (c *protobufComparison) readsField(r, w protoreflect.FieldDescriptor) *comp
 	return c.reads(r.Message(), w.Message())
 }
 
-// checkKept finds a writer's field that the reader must not drop.
+// checkKept fails if the reader's message r must have the writer's field w, and lacks it. That is so for a required
+// field, and for a member of a oneof that the reader has too.
 func checkKept(r protoreflect.MessageDescriptor, w protoreflect.FieldDescriptor) *compat.Conflict {
 	kept := r.Fields().ByNumber(w.Number())
 	if kept == nil && w.Cardinality() == protoreflect.Required {
@@ -101,7 +103,8 @@ func checkKept(r protoreflect.MessageDescriptor, w protoreflect.FieldDescriptor)
 	return nil
 }
 
-// checkOneofs finds two fields that the writer can set together, and of which the reader keeps one.
+// checkOneofs fails if the reader has two fields in one oneof that the writer can set together. The reader would keep
+// only one of their values.
 func checkOneofs(r, w protoreflect.MessageDescriptor) *compat.Conflict {
 	for i := range r.Oneofs().Len() {
 		oneof := r.Oneofs().Get(i)
@@ -119,6 +122,7 @@ func checkOneofs(r, w protoreflect.MessageDescriptor) *compat.Conflict {
 	return nil
 }
 
+// oneofOf returns the oneof of a field, or nil. It ignores the oneofs that compilers add for optional fields.
 func oneofOf(f protoreflect.FieldDescriptor) protoreflect.OneofDescriptor {
 	if oneof := f.ContainingOneof(); oneof != nil && !oneof.IsSynthetic() {
 		return oneof

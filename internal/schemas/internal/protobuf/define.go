@@ -36,7 +36,8 @@ func Define(text string, references []syntax.Reference) (_ *Definition, err erro
 		return nil, err
 	}
 	l := newProtobufLoader(text, references, confluentOptions)
-	// The loader drops services and alters JSON names, so it only provides the imports for this copy.
+	// The loader drops services and alters JSON names in the files that it loads. So parse a separate copy of the root,
+	// and use the loader's files only as its imports.
 	root, err := l.parse(l.sources[0])
 	if err == nil {
 		err = checkNameLengths(root)
@@ -89,10 +90,11 @@ func checkNameLengths(root *descriptorpb.FileDescriptorProto) error {
 	})
 }
 
-// defineFromDescriptor prints a descriptor as source code, which every client can parse.
+// defineFromDescriptor prints a descriptor as source code, which every client can parse, and defines that.
 //
-// Records name their message by its position, and a map field takes one for its entry. If the
-// printed maps move a message, their entries are written out instead.
+// Records name their message by its position, and the entry of a map field occupies a position too. Printing a map
+// field as map<K, V> can move its entry, and with it other messages. In that case, a second attempt writes the entries
+// out as messages.
 func defineFromDescriptor(file protoreflect.FileDescriptor, weakImports []int32, imports *protoregistry.Files, references []syntax.Reference) (*Definition, error) {
 	order := messageOrder(file)
 	for range 2 {

@@ -12,17 +12,20 @@ import (
 	"github.com/iggykafka/gateway/internal/schemas/internal/syntax"
 )
 
-// KarapaceReprint relates a Protobuf schema to the text that Karapace stores for it, which can mean
-// something else. An application that has moved from Karapace has always written its records with
-// the ID of that text, and must keep finding it. Only a text in Karapace's layout is matched so.
+// KarapaceReprint relates a Protobuf schema to its "reprint": the text that Karapace stores for it. Karapace drops and
+// moves parts of a schema, so the reprint can have another meaning. But an application that has moved from Karapace has
+// always written its records with the ID of the reprint, and its look-ups must keep finding that ID. A stored text
+// counts as a reprint only if it has Karapace's layout.
 type KarapaceReprint struct {
-	// OfSource and ofDescriptor are the meanings of the texts that Karapace would store for this schema.
+	// OfSource and OfDescriptor are the meanings of this schema's reprints, if it is sent as source code or as a
+	// descriptor.
 	OfSource, OfDescriptor syntax.Digest
-	// FromSource and fromDescriptor say from what Karapace may have printed this text.
+	// FromSource and FromDescriptor say whether this text may itself be a reprint of source code, or of a descriptor.
 	FromSource, FromDescriptor bool
 }
 
-// karapaceHeader has no comment, and its first empty line after the package.
+// karapaceHeader matches the start of a text in Karapace's layout: the syntax, the package, and only then an empty
+// line. No comment precedes them.
 var karapaceHeader = regexp.MustCompile(`^(?:syntax = "(proto[23])";\n)?(?:package [\w.-]+;\n)?\n(?:import |option |message |enum |extend |service |//)`)
 
 // Reprint relates the file, which was described from a text, to what Karapace stores.

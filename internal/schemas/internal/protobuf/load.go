@@ -24,11 +24,12 @@ import (
 // rootFile names the schema itself, which has no name in the registry.
 const rootFile = "(schema)"
 
-// maxTokens is above the count in 2 MiB of ordinary source code.
+// maxTokens limits the tokens of a file. 2 MiB of ordinary source code have fewer.
 const maxTokens = 500_000
 
-// NewCodec does not run a compiler. Registries accept and return what protoc refuses, such
-// as undefined options and explicit map entries, and none of that changes the encoding.
+// NewCodec returns the codec of a schema. It parses and links the files without a compiler's full checks. Registries
+// accept and return what protoc refuses, such as undefined options and explicit map entries, and none of that changes
+// the encoding.
 func NewCodec(text string, references []syntax.Reference) (_ codec.Codec, err error) {
 	defer restoreError(&err)
 	l := newProtobufLoader(text, references)
@@ -41,9 +42,11 @@ func NewCodec(text string, references []syntax.Reference) (_ codec.Codec, err er
 	return Codec{file, protobufTypes{dynamicpb.NewTypes(l.files)}, l.hidesEntries, l.mayRequire, l.size + 2*l.names}, err
 }
 
+// protobufLoader parses a schema and the files that it imports, and links them into files.
 type protobufLoader struct {
 	sources []syntax.Reference
 	files   *protoregistry.Files
+	// started has the files whose loading has begun, so that each is loaded once, even in a cycle of imports.
 	started map[string]bool
 	// kinds has the messages and enums by their absolute names.
 	kinds map[string]descriptorpb.FieldDescriptorProto_Type
@@ -57,6 +60,8 @@ type protobufLoader struct {
 	names, size int
 }
 
+// newProtobufLoader returns a loader whose first source is the schema itself. Of sources with one name, the first
+// counts, so a reference overrides a built-in file.
 func newProtobufLoader(text string, references []syntax.Reference, builtIn ...syntax.Reference) *protobufLoader {
 	return &protobufLoader{
 		sources: slices.Concat([]syntax.Reference{{Name: rootFile, Text: text}}, references, confluentProtos, builtIn),
@@ -64,6 +69,7 @@ func newProtobufLoader(text string, references []syntax.Reference, builtIn ...sy
 	}
 }
 
+// load parses and links a file, after the files that it imports. An import without a source becomes an empty file.
 func (l *protobufLoader) load(name string) (err error) {
 	if l.started[name] {
 		return nil
@@ -103,7 +109,8 @@ func (l *protobufLoader) load(name string) (err error) {
 	return l.files.RegisterFile(linked)
 }
 
-// count fails before a file is linked if its full names would take too much memory.
+// count adds a file to the estimates of memory. It fails if the full names would take too much, and must be called
+// before the file is linked.
 func (l *protobufLoader) count(file *descriptorpb.FileDescriptorProto) error {
 	l.size += 4 * proto.Size(file)
 	return walk.DescriptorProtos(file, func(name protoreflect.FullName, _ proto.Message) error {
@@ -127,7 +134,9 @@ func (l *protobufLoader) parse(s syntax.Reference) (*descriptorpb.FileDescriptor
 	if err != nil {
 		return nil, err
 	}
-	// An entry that is written out is not marked until the options are interpreted.
+	// Find out whether the text has map<K, V> fields. The parser marks the entries that it generates for those as map
+	// entries. An entry that the text writes out as a message gets that mark only when the options are interpreted, so
+	// this has to come first.
 	eachElement(parsed.FileDescriptorProto(), func(_ protoreflect.FullName, m *descriptorpb.DescriptorProto) {
 		l.hidesEntries = l.hidesEntries || s.Name == rootFile && m.GetOptions().GetMapEntry()
 	})
@@ -144,6 +153,8 @@ func DecodeDescriptor(text string) *descriptorpb.FileDescriptorProto {
 	return file
 }
 
+// parseProtobufSource parses source code. If that fails, it tries again with the package names escaped (see
+// packages.go).
 func parseProtobufSource(s syntax.Reference) (parser.Result, error) {
 	if err := syntax.CheckTokens(s.Text, maxTokens); err != nil {
 		return nil, err
@@ -160,7 +171,8 @@ func parseProtobufSource(s syntax.Reference) (parser.Result, error) {
 	return parser.ResultFromAST(tree, false, reporter.NewHandler(nil))
 }
 
-// resolve finds a field's type. The library would find a field that has the name of the type.
+// resolve replaces a field's type name with the absolute name, searching from the innermost scope outwards. name is the
+// field's full name. The library's own search would stop at a field that has the same name as the type.
 func (l *protobufLoader) resolve(name protoreflect.FullName, f *descriptorpb.FieldDescriptorProto) {
 	for scope := name; f.TypeName != nil && scope != ""; {
 		scope = scope.Parent()
@@ -178,8 +190,8 @@ func (l *protobufLoader) resolve(name protoreflect.FullName, f *descriptorpb.Fie
 	}
 }
 
-// preferFieldNames removes a JSON name that is another field's name, because records are
-// printed with field names and the JSON name would take precedence when they are read.
+// preferFieldNames removes a field's JSON name if that is the name of another field. Records are printed with field
+// names. When such JSON is read back, a JSON name takes precedence, so the value would go to the wrong field.
 func preferFieldNames(m *descriptorpb.DescriptorProto) {
 	taken := map[string]bool{}
 	for _, f := range m.GetField() {
@@ -208,7 +220,7 @@ func camelCase(name string) string {
 
 // eachElement visits the elements of one type in a file.
 func eachElement[T proto.Message](file *descriptorpb.FileDescriptorProto, visit func(protoreflect.FullName, T)) {
-	_ = walk.DescriptorProtos(file, func(name protoreflect.FullName, element proto.Message) error { // only this function can fail
+	_ = walk.DescriptorProtos(file, func(name protoreflect.FullName, element proto.Message) error { // the callback returns no error
 		if typed, ok := element.(T); ok {
 			visit(name, typed)
 		}

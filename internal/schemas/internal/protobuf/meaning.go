@@ -14,9 +14,12 @@ import (
 	"github.com/iggykafka/gateway/internal/schemas/internal/syntax"
 )
 
-// protobufMeaning identifies a file by its descriptor, as generated code has it. The order of
-// declarations does not count, with three exceptions: records name their message by its position,
-// an enum's first value is its default, and the first of several names for a number is printed.
+// protobufMeaning identifies a file by its descriptor, as generated code has it. The order of declarations does not
+// count, with three exceptions:
+//
+//   - The order of messages, because records name their message by its position.
+//   - An enum's first value, because it is the default.
+//   - The order of an enum's names for one number, because the first is printed.
 func protobufMeaning(file *descriptorpb.FileDescriptorProto) syntax.Digest {
 	file = withoutCompilerDetails(file)
 	interpretOptimizeFor(file.Options)
@@ -30,7 +33,8 @@ func protobufMeaning(file *descriptorpb.FileDescriptorProto) syntax.Digest {
 	eachElement(file, normalizeMessage)
 	eachElement(file, normalizeEnum)
 	eachElement(file, func(_ protoreflect.FullName, f *descriptorpb.FieldDescriptorProto) {
-		if f.Options != nil && f.Options.GetPacked() == (file.GetSyntax() != "") { // only proto2 does not pack by default
+		// Drop the option packed if it only repeats the default, which is false in proto2 and true otherwise.
+		if f.Options != nil && f.Options.GetPacked() == (file.GetSyntax() != "") {
 			f.Options.Packed = nil
 		}
 	})
@@ -72,6 +76,8 @@ func sortByName[T interface{ GetName() string }](elements []T) {
 	slices.SortStableFunc(elements, func(a, b T) int { return strings.Compare(a.GetName(), b.GetName()) })
 }
 
+// sortImports sorts the imports. Public imports are recorded by their index, so it first moves that fact into each
+// name.
 func sortImports(file *descriptorpb.FileDescriptorProto) {
 	public := map[int]bool{}
 	for _, i := range file.PublicDependency {
@@ -101,7 +107,7 @@ func normalizeMessage(_ protoreflect.FullName, m *descriptorpb.DescriptorProto) 
 	})
 }
 
-// sortOneofs orders them by their first fields. It drops those that compilers add for optional fields.
+// sortOneofs orders the oneofs by their first fields. It drops the oneofs that compilers add for optional fields.
 func sortOneofs(m *descriptorpb.DescriptorProto) {
 	declared, moved := m.OneofDecl, map[int32]*int32{}
 	m.OneofDecl = nil
@@ -122,7 +128,7 @@ func sortOneofs(m *descriptorpb.DescriptorProto) {
 
 func isMapEntry(m *descriptorpb.DescriptorProto) bool { return m.GetOptions().GetMapEntry() }
 
-// sortMapEntries leaves the other messages at their positions.
+// sortMapEntries sorts the entries of maps by name, and leaves the other messages at their positions.
 func sortMapEntries(nested []*descriptorpb.DescriptorProto) {
 	entries := mapEntries(nested)
 	sortByName(entries)
@@ -157,7 +163,7 @@ type numberRange interface{ GetStart() int32 }
 
 func byStart[T numberRange](a, b T) int { return cmp.Compare(a.GetStart(), b.GetStart()) }
 
-// joinRanges sorts ranges, and drops each one that extend has added to its predecessor.
+// joinRanges sorts ranges, and merges adjacent ones. extend(a, b) adds b to a if they are adjacent, and reports that.
 func joinRanges[T numberRange](ranges []T, extend func(a, b T) bool) (joined []T) {
 	slices.SortFunc(ranges, byStart)
 	for _, r := range ranges {
@@ -171,6 +177,7 @@ func joinRanges[T numberRange](ranges []T, extend func(a, b T) bool) (joined []T
 // floatBits has the types whose defaults compilers print differently.
 var floatBits = map[descriptorpb.FieldDescriptorProto_Type]int{descriptorpb.FieldDescriptorProto_TYPE_FLOAT: 32, descriptorpb.FieldDescriptorProto_TYPE_DOUBLE: 64}
 
+// dropFieldDetails normalizes the parts of a field's descriptor in which compilers differ.
 func dropFieldDetails(_ protoreflect.FullName, f *descriptorpb.FieldDescriptorProto) {
 	f.Label = new(f.GetLabel())
 	f.Proto3Optional = new(f.GetProto3Optional() && f.Extendee == nil)

@@ -40,9 +40,9 @@ func FingerprintWithoutRules(text string, references []syntax.Reference) syntax.
 	return d.Fingerprint
 }
 
-// checkOptionsDefined finds a custom option of a descriptor, or a part of one, that no import defines, and
-// that source code therefore cannot have. It lets additions to the built-in files pass, because an
-// application with a newer library could do nothing about those.
+// checkOptionsDefined fails if a descriptor has a custom option, or a field within one, that no import defines. The
+// descriptor is stored as source code, which could not express that option. Unknown fields of the built-in files pass:
+// they come from a newer library, and the application could do nothing about them.
 func checkOptionsDefined(text string, references []syntax.Reference) error {
 	file, err := Describe(text, references)
 	if err != nil {

@@ -17,8 +17,8 @@ func Outline(text string) uint64 {
 	return protobufOutline(&syntax.Lexer{Rest: strings.TrimPrefix(text, "\ufeff")}, "", 0)
 }
 
-// protobufName ignores the names that a map's entry can have, since it may or may not be written
-// out. It ignores case, because a group's field has the group's name in lower case.
+// protobufName hashes one name. It returns 0 for the names that a map's entry and its fields can have, because the
+// entry may or may not be written out. It ignores case, because a group's field has the group's name in lower case.
 func protobufName(name string) uint64 {
 	name = strings.ToLower(name)
 	if name == "" || name == "key" || name == "value" || strings.HasSuffix(name, "entry") {
@@ -47,7 +47,8 @@ func typesOutline(messages []*descriptorpb.DescriptorProto, enums []*descriptorp
 	return sum
 }
 
-// protobufOutline is descriptorOutline for the statements of a block, which has begun with a keyword.
+// protobufOutline computes the hash of descriptorOutline from source code. It consumes the statements of one block.
+// keyword is the first word of the statement that opened the block, such as "message", or "" for the whole file.
 func protobufOutline(l *syntax.Lexer, keyword string, depth int) (sum uint64) {
 	var statement []string
 	for token := l.Next(); token != "" && token != "}" && depth <= syntax.MaxSchemaDepth; token = l.Next() {
@@ -70,6 +71,7 @@ func protobufOutline(l *syntax.Lexer, keyword string, depth int) (sum uint64) {
 	return sum
 }
 
+// statementOutline hashes the name that a statement declares. within is the keyword of the enclosing block.
 func statementOutline(statement []string, within string, opensBlock bool) (sum uint64) {
 	equals := slices.Index(statement, "=")
 	if equals < 1 {
@@ -79,7 +81,9 @@ func statementOutline(statement []string, within string, opensBlock bool) (sum u
 		return 0
 	}
 	name := protobufName(statement[equals-1])
-	if within != "" && !strings.HasPrefix(within, "extend") { // the type may follow without a space
+	// A name before "=" is that of a field or of an enum's value, except at the top level and in an extension. The
+	// keyword is matched as a prefix, because "extend.pkg.Type" is one token.
+	if within != "" && !strings.HasPrefix(within, "extend") {
 		sum += name
 	}
 	if opensBlock { // a group is a message too

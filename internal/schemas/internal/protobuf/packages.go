@@ -25,7 +25,8 @@ const (
 
 var (
 	leadingDigit = regexp.MustCompile(`(^|\.)(\d)`)
-	// qualifiedName ends in an identifier. Of the numbers, only those that pointedNumber matches do too.
+	// qualifiedName matches a dotted name that ends in an identifier. That includes a few numbers, such as 1.e5, which
+	// pointedNumber matches.
 	qualifiedName = regexp.MustCompile(`^[\w.-]*[\w-]\.[A-Za-z_]\w*$`)
 	pointedNumber = regexp.MustCompile(`^-?\d+\.([eE]\d+)?[fF]?$`)
 	extensionKey  = regexp.MustCompile(`[{,]"\[[\w.]+\]":`)

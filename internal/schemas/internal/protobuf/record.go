@@ -15,8 +15,8 @@ import (
 	"github.com/iggykafka/gateway/internal/schemas/internal/codec"
 )
 
-// protobufRecord is an unmarshaled record without the parts that JSON cannot express, for
-// which the library would refuse to print any of it.
+// protobufRecord is an unmarshaled record that is ready to be printed as JSON. protojson refuses a whole record if one
+// part has no JSON form, such as a Timestamp out of range. So such parts are removed, and described in unprintable.
 type protobufRecord struct {
 	scanner protobufScanner
 	message *dynamicpb.Message
@@ -38,6 +38,7 @@ func readProtobuf(scanner protobufScanner, descriptor protoreflect.MessageDescri
 	return r
 }
 
+// fits reports whether the record matches its message exactly, without invalid or unknown fields.
 func (r *protobufRecord) fits() bool { return cmp.Or(r.err, r.invalid, r.unknown) == nil }
 
 func (r *protobufRecord) unmarshal(m *dynamicpb.Message, data []byte, depth int) error {
@@ -48,12 +49,14 @@ func (r *protobufRecord) unmarshal(m *dynamicpb.Message, data []byte, depth int)
 	return proto.UnmarshalOptions{AllowPartial: true, Resolver: r.scanner.types}.Unmarshal(data, m)
 }
 
-// keep removes what cannot be printed from m, and reports false if that is m itself.
+// keep removes from m the parts that cannot be printed. It returns false if m as a whole cannot be, and the caller must
+// then remove m. field names m in errors.
 func (r *protobufRecord) keep(m protoreflect.Message, field protoreflect.Descriptor, depth int) bool {
 	r.noteUnknown(m)
 	switch m.Descriptor().FullName() {
 	case "google.protobuf.Any":
 		return r.keepAny(m, field, depth)
+	// A Value that holds a struct or a list is searched like any message. Any other is checked as a whole.
 	case "google.protobuf.Value":
 		if kind := m.WhichOneof(m.Descriptor().Oneofs().Get(0)); kind != nil && kind.Message() != nil {
 			break
@@ -92,6 +95,8 @@ func (r *protobufRecord) keep(m protoreflect.Message, field protoreflect.Descrip
 	return true
 }
 
+// noteUnknown examines the fields that the library could not read. If the schema has a field with that number, the
+// value has the wrong wire type, and the record is invalid. Otherwise the field is merely unknown.
 func (r *protobufRecord) noteUnknown(m protoreflect.Message) {
 	for data := m.GetUnknown(); len(data) > 0 && r.invalid == nil; {
 		number, _, size := protowire.ConsumeField(data) // it has been parsed before
@@ -104,8 +109,8 @@ func (r *protobufRecord) noteUnknown(m protoreflect.Message) {
 	}
 }
 
-// keepAny treats the content like the rest of the record. It wraps content of an unknown type
-// for opaqueTypes.
+// keepAny is keep for an Any. It unpacks the content, applies keep to it, and packs it again. Content of an unknown
+// type is wrapped in a BytesValue, which is how opaqueTypes has it printed.
 func (r *protobufRecord) keepAny(m protoreflect.Message, field protoreflect.Descriptor, depth int) bool {
 	fields := m.Descriptor().Fields()
 	url, data := m.Get(fields.ByNumber(1)).String(), m.Get(fields.ByNumber(2)).Bytes()

@@ -28,18 +28,20 @@ func newSizeLimit(bytes int) sizeLimit {
 	return sizeLimit{bytes, fmt.Errorf("the record has too many values: it exceeds %d MiB, counting %d bytes for each value besides its name and content", bytes>>20, valueCost)}
 }
 
-// protobufScanner checks the encoded messages of one record against the limits, before they are
-// allocated. The library has no limit on size, and none on the nesting of Any.
+// protobufScanner checks the encoded messages of one record against the limits, before the library allocates them. The
+// library has no limit on size, and none on the nesting of Any. The scanner "charges" an estimated size for each value,
+// and fails when the total exceeds the limit. cost.go has examples.
 type protobufScanner struct {
 	types protobufTypes
 	limit sizeLimit
 	total int
-	// estimating leaves the data unchanged, and assumes the most for the content of an Any.
+	// estimating is set by Codec.Cost. The scanner then leaves the data unchanged, and charges the worst case for the
+	// content of an Any.
 	estimating bool
 	// longest has the length of the longest name of each enum.
 	longest map[protoreflect.FullName]int
-	// replaced is the first string whose invalid bytes were overwritten, so that the library
-	// reads the other fields.
+	// replaced names the first string field that was not UTF-8. The scanner overwrites the invalid bytes with "?", so
+	// that the library still reads the other fields.
 	replaced protoreflect.FullName
 }
 

@@ -65,7 +65,7 @@ func isWordByte(b byte) bool {
 	return 'a' <= b && b <= 'z' || 'A' <= b && b <= 'Z' || '0' <= b && b <= '9' || b == '_' || b == '.' || b == '-' || b == '+'
 }
 
-// Skip passes the rest of the value that begins with a token.
+// Skip consumes the rest of a value whose first token has been read.
 func (l *Lexer) Skip(token string) {
 	for depth := 0; token != ""; token = l.Next() {
 		switch token {
@@ -89,7 +89,7 @@ func (l *Lexer) Items(visit func(first string)) {
 	}
 }
 
-// Members is items for an object.
+// Members is like Items for an object. It passes each key, and the first token of its value.
 func (l *Lexer) Members(visit func(key, first string)) {
 	l.Items(func(key string) {
 		l.Next() // the colon

@@ -122,7 +122,8 @@ func (n Node) Members(convert func(Node) any) map[string]any {
 	return members
 }
 
-// Lazy leaves a node to MarshalJSON, so that the normalizer does not convert what it replaces.
+// Lazy is a conversion for Members that converts nothing. The node is converted only if it reaches MarshalJSON, which
+// saves the work for members that the caller replaces.
 func (n Node) Lazy() any { return n }
 
 // plain returns a value that json.Marshal encodes like the node, with sorted members.

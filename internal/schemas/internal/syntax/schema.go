@@ -9,8 +9,8 @@ import (
 )
 
 const (
-	// MaxSchemaDepth limits the nesting of a schema's text, and MaxNameBytes a name, which every
-	// name inside it repeats.
+	// MaxSchemaDepth limits the nesting of a schema's text. MaxNameBytes limits the length of a name, because the full
+	// names of the elements inside it repeat that name.
 	MaxSchemaDepth = 200
 	MaxNameBytes   = 2000
 	// MaxFullNamesBytes limits the sum of the full names in a schema and its references.
@@ -34,15 +34,16 @@ type Parsed struct {
 	// Text is the form in which to store the schema: JSON without white space, and Protobuf as
 	// source code even if it came as a descriptor.
 	Text string
-	// Fingerprint is equal for texts that differ only in their layout. It ignores references. It must
-	// stay as in release 0.7.0, because it chooses among stored schemas with one meaning.
+	// Fingerprint is equal for texts that differ only in their layout. It ignores references. It must be computed as in
+	// release 0.7.0: it chooses among stored schemas with one meaning, so a change would change the ID that a look-up
+	// finds.
 	Fingerprint [sha256.Size]byte
-	// Flaw is a violation of the format's specification in spite of which the schema can be
-	// compared. A registry refuses such a schema if it is new, but may have inherited one.
+	// Flaw is a violation of the format's specification that does not keep the schema from being compared. A registry
+	// refuses a new schema with a flaw, but may have inherited such a schema from another registry.
 	Flaw error
 }
 
-// Digest is zero if it does not apply to a schema.
+// Digest is a hash of some aspect of a schema. It is zero if that aspect does not apply to the schema.
 type Digest [sha256.Size]byte
 
 // Matches reports whether two digests apply, and are equal.
@@ -53,7 +54,8 @@ var outlineSeed = maphash.MakeSeed()
 // Hash returns a hash for an outline. It is valid in one process.
 func Hash[T comparable](value T) uint64 { return maphash.Comparable(outlineSeed, value) }
 
-// brackets matches those of Protobuf and JSON, and the comments and strings in which they do not count.
+// brackets matches the brackets of Protobuf and JSON. It also matches comments and strings, to skip the brackets in
+// them.
 var brackets = regexp.MustCompile(`(?s)//[^\n]*|/\*.*?(?:\*/|$)|"(?:[^"\\\n]|\\.)*"?|'(?:[^'\\\n]|\\.)*'?|[{}<>\[\]]`)
 
 // CheckNesting fails for a text that is nested deeper than MaxSchemaDepth.

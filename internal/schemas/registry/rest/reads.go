@@ -14,7 +14,7 @@ import (
 	"github.com/iggykafka/gateway/internal/util/lists"
 )
 
-// current gives a handler the catalog with every acknowledged write.
+// current adapts a handler that needs a catalog. It gives it one that has every acknowledged write.
 func current(handle func(*request, *catalog.Catalog) (response, error)) func(*request) (response, error) {
 	return func(r *request) (response, error) {
 		c, err := r.store.Current(r.ctx)
@@ -58,7 +58,8 @@ func (r *request) noSuchSchema() error {
 	return catalog.Errorf(catalog.SchemaNotFound, "Schema %.100s not found.", r.http.PathValue("id")+r.http.PathValue("guid"))
 }
 
-// byID serves a known ID without reading the log, and so even during an outage: its schema never changes.
+// byID returns a version with the ID or GUID in the path. The schema of an ID never changes, so a known ID is served
+// without reading the log, and thus even during an outage.
 func (r *request) byID() (_ *catalog.Version, err error) {
 	c := r.store.Cached()
 	v := catalog.First(r.identified(c))
@@ -175,8 +176,9 @@ func (r *request) listVersions(c *catalog.Catalog) (response, error) {
 	return page(r, numbersOf(r.listed(slices.Values(versions)))), err
 }
 
-// addressed returns the version that the path names. The latest is a deleted one only if the subject has
-// no other: Java's client asks with deleted=true when it resolves a reference without a version.
+// addressed returns the version that the path names. deleted allows a soft-deleted one. Even then, "latest" means a
+// live version if the subject has any, because Java's client sets deleted=true when it resolves a reference without a
+// version.
 func (r *request) addressed(c *catalog.Catalog, deleted bool) (*catalog.Version, error) {
 	number, err := r.version()
 	if err != nil {
@@ -245,6 +247,7 @@ func (r *request) lookup() (response, error) {
 	return r.formatted(c, v)
 }
 
+// closest looks the schema up in the request's subject.
 func (r *request) closest(c *catalog.Catalog, s catalog.Schema, deleted bool) (v *catalog.Version, err error) {
 	err = r.parse(c, s, func() (err error) {
 		v, err = c.Lookup(r.ctx, r.subject, s, deleted)

@@ -38,7 +38,7 @@ const (
 	maxBodyValues = 10_000
 	// maxBufferedBytes limits the bodies of all requests together.
 	maxBufferedBytes = 16 * maxBodyBytes
-	// maxSpellings limits the memory that keeps a spelling from being logged twice.
+	// maxSpellings limits the size of API.spellings.
 	maxSpellings = 10_000
 	contentType  = "application/vnd.schemaregistry.v1+json"
 )
@@ -48,7 +48,7 @@ type Access interface {
 	// Authorize returns a *catalog.Error unless the client may do op to a subject, or to the whole
 	// registry for "".
 	Authorize(ctx context.Context, op kmsg.ACLOperation, subject string) error
-	// Allowed is Authorize for a permission that has an alternative, so it records no denial.
+	// Allowed is like Authorize, but records no denial. It is for a permission that another one can replace.
 	Allowed(ctx context.Context, op kmsg.ACLOperation, subject string) bool
 	// Changed records a requested change, and its result.
 	Changed(op kmsg.ACLOperation, subject string, details []string, err error)
@@ -67,15 +67,16 @@ type API struct {
 	// ClusterID is optional.
 	ClusterID string
 
-	mux      *http.ServeMux
+	mux *http.ServeMux
+	// buffered limits the bytes of the request bodies in memory.
 	buffered *semaphore.Weighted
-	// parsing leaves processors and memory to Kafka's clients.
+	// parsing limits the requests that parse schemas at once, to leave processors and memory for Kafka's clients.
 	parsing  *schemas.Gate
 	log      *zap.Logger
 	warnings rate.Sometimes
 	// substitutions limits the log messages of closestInstead.
 	substitutions rate.Sometimes
-	// spellings has those that are logged already. An application repeats its own at every start.
+	// spellings has the spellings that have been logged. An application registers the same one at every start.
 	spellings *lru.Cache[spelling, struct{}]
 	// otherAPIs limits the log messages about Apicurio's clients, which retry.
 	otherAPIs rate.Sometimes
@@ -114,7 +115,8 @@ func (a *API) Route(r *http.Request) string {
 	return "other"
 }
 
-// trimmed removes extra slashes around the path, because a redirect would turn a POST into a GET.
+// trimmed returns the request without extra slashes around its path. The mux would redirect such a request, and the
+// client would then turn a POST into a GET.
 func trimmed(r *http.Request) *http.Request {
 	r = r.Clone(r.Context())
 	r.URL.RawPath = "/" + strings.Trim(r.URL.EscapedPath(), "/")
@@ -190,7 +192,8 @@ type request struct {
 	http    *http.Request
 	query   url.Values
 	subject string
-	// details describe a change for the audit log, unless unchanged is set.
+	// details describe the change for the audit log. unchanged means that the request turned out to need no change, so
+	// nothing is logged.
 	details   []string
 	unchanged bool
 }
@@ -202,8 +205,8 @@ func (r *request) authorize(op kmsg.ACLOperation, subject string) error {
 	return nil
 }
 
-// authorizeReferences checks the references of a new version. A reference keeps a subject from being
-// deleted, so it is for those who may write or read the subject's records.
+// authorizeReferences checks that the client may refer to each referenced subject. A reference keeps that subject from
+// being deleted, so the client needs the permission to write or to read the subject's topic.
 func (r *request) authorizeReferences(references []sr.SchemaReference) error {
 	access, ok := r.ctx.Value(accessKey{}).(Access)
 	if !ok {
@@ -221,10 +224,11 @@ func (r *request) authorizeReferences(references []sr.SchemaReference) error {
 	return nil
 }
 
-// flag also accepts .NET's "True".
+// flag reports whether a query parameter is true. It ignores case, because .NET sends "True".
 func (r *request) flag(name string) bool { return strings.EqualFold(r.query.Get(name), "true") }
 
-// decode reads the body. Requiring its type keeps other sites from posting through a browser.
+// decode reads the JSON body. It requires a Content-Type that a browser does not send to another site without asking
+// first, so that a web page cannot post to the registry.
 func (r *request) decode(into any) error {
 	if kind, _, _ := mime.ParseMediaType(r.http.Header.Get("Content-Type")); kind != "application/json" && kind != "application/octet-stream" &&
 		!(strings.HasPrefix(kind, "application/") && strings.HasSuffix(kind, "+json")) {
@@ -259,7 +263,7 @@ func (r *request) version() (int, error) {
 	return 0, catalog.Errorf(catalog.InvalidVersion, `The specified version '%.100s' is not a valid version id. Allowed values are between [1, 2^31-1] and the string "latest".`, text)
 }
 
-// parse runs work that may parse a schema, and the versions of the request's subject.
+// parse runs work once the gate for parsing admits it. work may parse s, and any version of the request's subject.
 func (r *request) parse(c *catalog.Catalog, s catalog.Schema, work func() error) error {
 	return r.parsing.Do(r.ctx, c.LargestSource(r.subject, s), work)
 }

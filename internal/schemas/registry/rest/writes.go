@@ -13,7 +13,7 @@ import (
 	"github.com/iggykafka/gateway/internal/schemas/registry/catalog"
 )
 
-// update makes a change that has a result.
+// update stores a change, and returns the result that its last attempt has computed.
 func update[T any](r *request, change func(*catalog.Catalog) (T, []catalog.Record, error)) (result T, err error) {
 	err = r.store.Update(r.ctx, func(c *catalog.Catalog) (records []catalog.Record, err error) {
 		result, records, err = change(c)
@@ -22,10 +22,13 @@ func update[T any](r *request, change func(*catalog.Catalog) (T, []catalog.Recor
 	return result, err
 }
 
+// describe adds a detail to the request's entry in the audit log.
 func (r *request) describe(format string, args ...any) {
 	r.details = append(r.details, fmt.Sprintf(format, args...))
 }
 
+// register adds a schema to a subject, unless the subject has it. If the registration is refused, it falls back on a
+// look-up.
 func (r *request) register() (response, error) {
 	r.describe("register")
 	posted, c, err := r.posted()
@@ -66,15 +69,17 @@ func (r *request) existing(c *catalog.Catalog, posted catalog.Registration) *cat
 	return v
 }
 
-// spelling is a text that was registered, and the older version that it has got instead of a new one.
+// spelling is one way to write the schema of an older version: a registration of this text has got that version,
+// instead of a new one.
 type spelling struct {
 	subject string
 	version int
 	text    [sha256.Size]byte
 }
 
-// closestInstead treats a refused registration as a look-up, so that an application keeps working if its
-// library prints a known schema differently. A storage failure is no refusal: a retry may store the change.
+// closestInstead answers a refused registration with a version that has the same meaning, or else with the refusal. So
+// an application keeps working if its library prints a known schema differently. It is not called after a storage
+// failure, because a retry may then store the new version.
 func (r *request) closestInstead(c *catalog.Catalog, s catalog.Schema, refusal error) (response, error) {
 	v, err := r.closest(c, s, false)
 	if err != nil {
@@ -140,7 +145,8 @@ func (r *request) deleteVersion() (response, error) {
 	if err != nil {
 		return nil, err
 	}
-	// "latest" is resolved once. A second attempt, after an unknown outcome, would delete another version.
+	// The first attempt replaces "latest" with a number. Otherwise, a retry after an unknown outcome could delete the
+	// version before it too.
 	_, err = update(r, func(c *catalog.Catalog) (*catalog.Version, []catalog.Record, error) {
 		v, records, err := c.DeleteVersion(r.subject, number, r.flag("permanent"))
 		if err == nil {
@@ -159,7 +165,8 @@ func (r *request) setConfig() (response, error) {
 	}
 	r.describe("compatibility=%.100s", fields.Text("compatibility"))
 	return update(r, func(c *catalog.Catalog) (map[string]response, []catalog.Record, error) {
-		// A request without a level gets the present one, which shows that it has not changed that.
+		// The response repeats the requested level. If the request has none, it has the current level, which stays in
+		// effect.
 		echo := map[string]response{"compatibility": cmp.Or(strings.ToUpper(fields.Text("compatibility")), c.Level(r.subject))}
 		if normalize, ok := fields["normalize"]; ok {
 			echo["normalize"] = normalize
