@@ -12,7 +12,8 @@ import (
 
 type conditionalAppender = storage.ConditionalAppender
 
-// appendAt is the store's storage.ConditionalAppender.
+// appendAt is the store's storage.ConditionalAppender. It appends the batch only if the log still ends at a.End, and
+// waits until the result may be acknowledged.
 func (s *Store) appendAt(ctx context.Context, a storage.ConditionalAppend) error {
 	return s.appendAll(ctx, 1, nil, func(int) (backend.Appended, durability.Waiter) {
 		p, err := s.topics.Partition(a.Partition)

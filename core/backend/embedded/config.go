@@ -167,7 +167,7 @@ func (c Compaction) validate() error {
 	return errors.Join(errs...)
 }
 
-// BootID returns the operating system's boot ID, or "" if it has none.
+// bootID returns the operating system's boot ID, or "" if it has none.
 func bootID() string {
 	id, err := os.ReadFile("/proc/sys/kernel/random/boot_id")
 	if err != nil {

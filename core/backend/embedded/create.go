@@ -21,7 +21,7 @@ func Create(ctx context.Context, cfg Config, opts Options) error {
 	}
 	defer s.abandon() // closes whatever is still open, and unlocks the directory
 
-	// Create exactly where a start with MustExist would find no store.
+	// Create a store only if a start with MustExist would find none. To find out, run that start's check.
 	s.dir.MustExist = true
 	_, err := s.metaOpener().Check(s.dir.Join(volume.MetaDir))
 	s.dir.MustExist = false

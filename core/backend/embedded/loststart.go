@@ -13,8 +13,8 @@ import (
 	"github.com/iggykafka/gateway/internal/health/problem"
 )
 
-// This file is what an operator sees and decides when a partition has lost its first records. Package recovery
-// finds that. The partition is still served, because no offset is used twice.
+// This file reports a partition that has lost its first records, and lets an operator accept that loss. Package
+// recovery detects it. The partition is served in the meantime, because the loss causes no offset to be reused.
 
 var _ backend.LossRecovery = (*Store)(nil)
 

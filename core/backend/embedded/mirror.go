@@ -102,5 +102,6 @@ func (s *Store) Import(ctx context.Context, imports []backend.Import) []backend.
 	return out
 }
 
-// KeepSpaceFor implements mirror.StateKeeper.
+// KeepSpaceFor implements mirror.StateKeeper. It lets a replica's state topic use the disk space that is reserved for
+// metadata.
 func (s *Store) KeepSpaceFor(stateTopic string) { s.dir.Space.KeepFor(stateTopic) }

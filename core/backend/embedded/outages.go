@@ -16,10 +16,11 @@ import (
 	"github.com/iggykafka/gateway/internal/health/problem"
 )
 
-// reporter is the part of a Store that says which partitions cannot take or serve records.
+// reporter implements the methods of Store that the health checks use, such as the list of partitions that cannot
+// take or serve records.
 type reporter struct {
 	of    *Store
-	table atomic.Pointer[topics.Table] // the latest that was seen
+	table atomic.Pointer[topics.Table] // the table that allTopics last saw
 }
 
 var (
@@ -52,7 +53,7 @@ func (r *reporter) Outages() (outages []problem.Outage) {
 		add(problem.AllPartitions, problem.DiskFull, "takes no records, because the disk is full", freeSpace)
 	}
 	switch {
-	case err == nil, err == backend.ErrUnavailable, volume.IsNoSpace(err): // without a cause, the store is just opening or closing
+	case err == nil, err == backend.ErrUnavailable, volume.IsNoSpace(err): // a bare ErrUnavailable: it is just opening or closing
 	case volume.IsLost(err):
 		add(problem.AllPartitions, problem.StorageFailed, fmt.Sprint("takes no records: ", storeerr.OneLine(err)), findStore)
 	case errors.Is(err, errMetaDamaged):
@@ -61,7 +62,8 @@ func (r *reporter) Outages() (outages []problem.Outage) {
 		add(problem.AllPartitions, problem.StorageFailed, fmt.Sprint("takes no records: ", storeerr.OneLine(err)), checkVolume)
 	}
 	topics := r.allTopics()
-	// A store that has failed still serves reads, so its replicas must know of these.
+	// Report lost first records even if the store has failed. It still serves reads, so its replicas must know of the
+	// loss.
 	outages = append(outages, lostStarts(topics)...)
 	if err != nil { // the store reopens, which decides which partitions stay offline
 		return outages
@@ -87,7 +89,8 @@ func (r *reporter) KnownTopics() (known []backend.Topic) {
 	return known
 }
 
-// allTopics does not wait while the store is reopened, which can take as long as its volume hangs.
+// allTopics returns the topics without waiting for the store's lock. A reopening holds that lock for as long as the
+// volume hangs, so allTopics then uses the table that it saw last.
 func (r *reporter) allTopics() []*partition.Topic {
 	if r.of.lifecycle.TryRLock() {
 		r.table.Store(cmp.Or(r.of.topics, r.table.Load()))

@@ -91,7 +91,7 @@ func (s *Store) load(ctx context.Context, m *kv.DB) error {
 func (s *Store) chooseDurability(c *components, background *tasks.Group, wake watch.Watcher) {
 	limits := s.sharedLogLimits
 	if !s.cfg.Sync || s.opts.Volatile {
-		limits.LargeAppend = 0 // the shared log only replays what an earlier process has left
+		limits.LargeAppend = 0 // no append goes to the shared log; it only replays what an earlier process has left
 	}
 	c.syncer = durability.Syncer{Dir: s.dir, Files: c.files}
 	c.shared = durability.NewSharedLog(durability.SharedLogParams{

@@ -22,8 +22,9 @@ const (
 	// reopening that fails, the interval doubles, up to reopenIntervalMax.
 	reopenInterval    = time.Second
 	reopenIntervalMax = 30 * time.Second
-	// maxRereads is how often in a row the store reopens only for partitions that it could not read.
-	// The disk may have failed just then, but a damaged one must not interrupt the others for ever.
+	// maxRereads limits how often in a row an otherwise healthy store reopens in order to retry partitions that
+	// recovery could not read. The read error may have been temporary. But each reopening interrupts all other
+	// partitions, so a lasting error must not cause them for ever.
 	maxRereads = 3
 )
 
@@ -53,6 +54,9 @@ func (s *Store) failure() error {
 
 // supervise tests the volume, and reopens the store whenever it has failed and the disk works again.
 // It does not try if the data directory was removed or replaced, or if the metadata is damaged.
+//
+// It also reopens a healthy store, up to maxRereads times, if recovery has left a partition offline after an error
+// that may pass. failures counts the reopenings since the store was last healthy, and sets the interval.
 func (s *Store) supervise(ctx context.Context) {
 	retries := backoff.Policy{First: reopenInterval, Max: reopenIntervalMax}
 	for failures, rereads := 0, 0; backoff.Sleep(ctx, retries.Delay(failures+1)) == nil; {
@@ -64,7 +68,7 @@ func (s *Store) supervise(ctx context.Context) {
 			failures = 0
 			continue
 		}
-		// probe writes a test file to find out whether the disk works.
+		// Probe writes a test file to find out whether the disk works.
 		if volume.IsLost(err) || errors.Is(err, errMetaDamaged) || s.dir.Health.Watch(s.dir.Probe) != nil {
 			continue
 		}
@@ -103,8 +107,9 @@ func (s *Store) reopen(ctx context.Context) error {
 	s.dir.Health.ResetSyncErr()
 	s.reopenErr = s.recoverState(ctx)
 	if s.reopenErr == nil && s.cfg.Sync {
-		// Recovery has read commits whose sync may have failed, and must not show them unless it could
-		// store them. A full disk is the exception, as at a start: it must stay readable.
+		// Recovery has read metadata commits whose sync may have failed. If it could not store them again, clients
+		// must not see them, so the store stays closed. As at a start, a full disk is the exception, because a full
+		// store must stay readable.
 		if err := s.meta.Failure(); errors.Is(err, volume.ErrFsync) || !volume.IsNoSpace(err) {
 			s.reopenErr = err
 		}

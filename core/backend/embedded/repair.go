@@ -57,7 +57,8 @@ func Repair(ctx context.Context, cfg Config, opts Options) (Report, error) {
 	}
 	err = s.shutDown()
 	s.meta = nil // so that abandon does not close it again
-	// Root must not hand over files that were there before: they may be links to any others.
+	// Report old files that the store's owner cannot use, but do not change their owner. They may be links to files
+	// elsewhere, which root must not give away.
 	if problem := s.dir.CheckAccess(); problem != nil && err == nil {
 		err = fmt.Errorf("%s: %s", problem.Path, problem.Description)
 	}

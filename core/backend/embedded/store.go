@@ -54,7 +54,8 @@ type Store struct {
 	// sharedLogLimits say which appends go to the shared write-ahead log, and how large it may grow.
 	sharedLogLimits  durability.Limits
 	sharedLogFailure durability.LastFailure
-	// worthRereading is set if the last recovery has left a partition offline after an error that may pass.
+	// worthRereading is set if the last recovery has left a partition offline after an error that may be temporary.
+	// supervise then reopens the store to try again.
 	worthRereading atomic.Bool
 
 	// A mirror is a read-only copy of another cluster's topic. The method AlterTopic can turn it

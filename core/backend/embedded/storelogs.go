@@ -38,7 +38,7 @@ func (s *Store) Append(ctx context.Context, batches []backend.Append) []backend.
 			// mirror: a read-only copy of another cluster's topic.
 			err = cmp.Or(ctx.Err(), p.Topic.CheckSource(""))
 		}
-		if err == nil && s.dir.Space.HoldsState(p.Topic.Name) {
+		if err == nil && s.dir.Space.HoldsState(p.Topic.Name) { // a replica's state topic may use the metadata's reserve
 			err = s.disk.CheckMetadataSpace()
 		} else if err == nil {
 			err = s.disk.Room() // fails if the disk is full
@@ -68,8 +68,9 @@ func (s *Store) Concurrency(self backend.Logs) backend.Concurrency {
 	return backend.Concurrency{Appends: own == s, SharedSyncs: own == s && s.cfg.Sync}
 }
 
-// appendAll calls write for each of n batches, and then waits for all the syncs
-// that they need, which run concurrently. With a nil size, they need no admission.
+// appendAll calls write for each of n batches, and then waits for all the syncs that they need, which run
+// concurrently. size returns the bytes of a batch, so that it can wait while the volume is overloaded. With a nil
+// size, the batches skip that wait; see durability.Appends.
 func (s *Store) appendAll(ctx context.Context, n int, size func(i int) int64, write func(i int) (backend.Appended, durability.Waiter)) []backend.Appended {
 	out := make([]backend.Appended, n)
 	if err := s.enter(); err != nil {

@@ -10,9 +10,10 @@ import (
 	"github.com/iggykafka/gateway/internal/storage/archive"
 )
 
-// A restore builds the metadata in volume.RestoreDir, and renames that as its last step. That directory is
-// durable before the first segment is written, and after a failure it is removed last. So segments beside
-// it are those of an unfinished restore, and any others belong to a store, even if that has lost its metadata.
+// A restore builds the metadata in volume.RestoreDir, and renames that directory to volume.MetaDir as its last step.
+// RestoreDir is durable before the first segment is written, and after a failure it is removed last. So if RestoreDir
+// exists, the segments belong to an unfinished restore, and may be deleted. If it does not, they belong to a store,
+// even if that store has lost its metadata.
 
 // Restore creates a store from an archive, in a directory that is not locked yet.
 func Restore(opener kv.Opener, from *archive.Reader, keys *Rewriter) error {
@@ -53,6 +54,7 @@ func checkNoStore(dir *volume.Dir) error {
 	return nil
 }
 
+// fill removes the remains of an earlier attempt, unpacks the archive, and then moves its metadata into place.
 func fill(opener kv.Opener, from *archive.Reader, keys *Rewriter) error {
 	dir := opener.Dir
 	meta := dir.Join(volume.RestoreDir)

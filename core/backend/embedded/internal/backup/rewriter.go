@@ -11,8 +11,9 @@ import (
 
 // Rewriter makes a restore's changes to the archive's metadata.
 //
-// It adds no gap to the offsets. That would help consumers that store their own, but would hide the loss from Kafka
-// Streams and Spark, and a second restore would use the same offsets again.
+// A restored log continues at the offset where the backup ended, so it reuses the offsets of the records that were
+// lost. Skipping ahead would help consumers that store their own offsets. But it would hide the loss from Kafka
+// Streams and Spark, and a second restore would reuse offsets anyway.
 type Rewriter struct {
 	fence func(saved []byte, now time.Time) []byte
 	now   time.Time
@@ -26,7 +27,7 @@ func NewRewriter(fence func(saved []byte, now time.Time) []byte, now time.Time) 
 	return &Rewriter{fence: fence, now: now, hasOffsets: map[string]bool{}}
 }
 
-// add adds what becomes of a key to a batch. The keys must come in order.
+// add adds a key of the archive to a batch, changed or not, or leaves it out. The keys must come in order.
 func (r *Rewriter) add(to *kv.Batch, key, value []byte) {
 	switch key[0] {
 	case schema.KeyEntry:
@@ -44,8 +45,9 @@ func (r *Rewriter) add(to *kv.Batch, key, value []byte) {
 			r.hasOffsets[group] = true
 		}
 	case schema.KeyGroup:
-		// A member that its group does not know rejoins, and fetches the committed offsets. A group without any, such
-		// as a share group, would cease to exist with its state, and GROUP_ID_NOT_FOUND is fatal to its members.
+		// Drop the group's state, so that its members are unknown. They then rejoin, and fetch the restored offsets.
+		// But keep the state of a group without committed offsets, such as a share group. It would cease to exist,
+		// and GROUP_ID_NOT_FOUND is fatal to its members.
 		if r.fence != nil && r.hasOffsets[string(key[1:])] {
 			return
 		}

@@ -20,7 +20,8 @@ import (
 const (
 	// stallTimeout is how long a backup may make no progress.
 	stallTimeout = 5 * time.Minute
-	// reasonTimeout is how long the reader of an aborted backup has to read up to the reason.
+	// reasonTimeout is how long the client of an aborted backup has to read the rest of the response, which ends with
+	// the reason.
 	reasonTimeout = 5 * time.Second
 )
 
@@ -64,14 +65,15 @@ func (s *server) run(ctx context.Context, listener net.Listener) {
 		BaseContext: func(net.Listener) context.Context { return requests },
 	}
 	var serving sync.WaitGroup
-	serving.Go(func() { _ = web.Serve(listener) }) // it retries errors that can pass
+	serving.Go(func() { _ = web.Serve(listener) }) // Serve itself retries temporary errors
 	<-ctx.Done()
 	cancel(errClosing)
 	_ = web.Close() // interrupts a blocked write
 	serving.Wait()
-	s.running.Lock() // for good, so that a late request does not reach the closed store
+	s.running.Lock() // never unlocked, so that a late request does not reach the closed store
 }
 
+// backUp streams an archive. The status is sent before the outcome is known, so an error goes into an HTTP trailer.
 func (s *server) backUp(w http.ResponseWriter, r *http.Request) {
 	w.Header().Set("Trailer", archive.ErrorTrailer)
 	w.WriteHeader(http.StatusOK)

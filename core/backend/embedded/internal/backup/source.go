@@ -1,15 +1,15 @@
 // Package backup copies a running store into an archive, and restores one.
 //
-// A backup is what kill -9 would leave at one instant. Recovery handles that already, so neither it nor
-// an append knows about backups. The shared log is left out, because the segments have all of its bytes.
+// A backup is what kill -9 would leave at one instant. Recovery already handles that state, so neither recovery nor
+// appends need to know about backups. The shared log is left out, because the segments have all of its bytes.
 //
 // # Invariants
 //
-//   - All partitions and the metadata are cut at the same instant. No order of copying can replace that,
+//   - All partitions and the metadata are captured at the same instant. No order of copying can replace that,
 //     because any write may depend on any other.
-//   - The pause for that does no I/O.
+//   - Appends pause while that instant is captured, so capturing it does no I/O.
 //   - A backup writes nothing to the volume, and postpones no deletion (volume.Keeper).
-//   - In any conflict the backup fails, and not the store.
+//   - If the backup holds disk space or file descriptors that the store needs, the backup fails.
 //   - A restored directory gets its metadata only after the whole archive is checked and synced.
 package backup
 
@@ -40,14 +40,16 @@ type Source struct {
 	MaxHeld int
 }
 
-// instant is the store at one moment, apart from its files, which the volume.Keeper has.
+// instant is the store's state at the moment of the backup. The list of segment files is not here, but in the
+// volume.Keeper.
 type instant struct {
 	manifest archive.Manifest
 	keys     *kv.Dump
 	pause    time.Duration
 }
 
-// Write writes an archive. abort must cancel ctx. Calls must not overlap.
+// Write writes an archive. abort must cancel ctx, and is called if the backup has to give way to the store. Calls
+// must not overlap.
 func (s *Source) Write(ctx context.Context, abort context.CancelCauseFunc, to io.Writer) error {
 	at, err := s.cut(abort)
 	if err != nil {
@@ -62,7 +64,7 @@ func (s *Source) Write(ctx context.Context, abort context.CancelCauseFunc, to io
 	return nil
 }
 
-// cut takes the instant, and hands its files to the Keeper before any of them can be deleted.
+// cut captures the store at one instant. It hands the segment files to the Keeper before any of them can be deleted.
 func (s *Source) cut(abort context.CancelCauseFunc) (at instant, _ error) {
 	s.Admin.Pause()
 	defer s.Admin.Resume()

@@ -10,8 +10,9 @@ import (
 	"github.com/iggykafka/gateway/internal/storage/sizelimit"
 )
 
-// spaceGuard keeps an archive that is larger than the free space from filling the volume, which a running gateway
-// may share. Such an archive is worth trying, because the volume may compress it.
+// spaceGuard stops a restore before it fills the volume, which a running gateway may share. An archive that is larger
+// than the free space is not refused at once, because the volume may compress it. Instead, the free space is then
+// checked before each write.
 type spaceGuard struct {
 	dir *volume.Dir
 	// tooLarge is nil if the archive fits as it is. If the free space is unknown, it is nil too, and the writes find out.
@@ -32,7 +33,7 @@ func (g spaceGuard) check() error {
 	if g.tooLarge == nil || g.aboveReserve() {
 		return nil
 	}
-	// A volume that compresses counts the full size of what it has yet to write.
+	// A volume that compresses counts unwritten data at its full size. So sync, and measure again.
 	if err := g.dir.SyncFiles(); err != nil || g.aboveReserve() {
 		return err
 	}

@@ -25,7 +25,7 @@ type unpacker struct {
 	batch     *kv.Batch
 	buffer    []byte
 	topicDirs map[string]bool // those that have been created
-	syncs     errgroup.Group  // of the written segments, while the next ones arrive
+	syncs     errgroup.Group  // syncs the written segments while the next ones arrive
 }
 
 // unpack durably writes an archive's segments, and its metadata into volume.RestoreDir.
@@ -97,7 +97,8 @@ func (u *unpacker) finish() error {
 	if err != nil {
 		return err
 	}
-	// An archive has no shared log, so any witness of one is left from a store that the directory once had.
+	// An archive has no shared log. Any witness file (see package wal) in the directory is left from an earlier
+	// store, so recovery must not take it as evidence of a lost log.
 	process.Witnesses = false
 	process.Restored = true
 	return u.meta.Set(schema.PlainKey(schema.KeyLastProcess), process.Encode(), kv.Durable)

@@ -8,12 +8,14 @@
 //
 // # The size limit
 //
-// Limiter describes the store (survey.go), lets package sizelimit decide, and carries the plan out. It has its own
-// goroutine, so an append never waits for it to make space, and the store can briefly exceed the limit.
+// Limiter takes a survey, which is a description of all logs and of the free space (survey.go). Package sizelimit
+// turns that into a plan, and Limiter carries the plan out. The plan's "cuts" are the byte positions before which
+// logs lose their records. Limiter has its own goroutine, so an append never waits for it to make space, and the
+// store can briefly exceed the limit.
 //
 //   - It deletes only what it has surveyed: a segment or a topic's configs that have changed since need a new plan.
-//   - It deletes a part of a segment by copying the rest (split.go).
-//   - It has the compactor work ahead of its schedule (early.go).
+//   - To delete the beginning of a segment, it copies the rest into new segments, called pieces (split.go).
+//   - It asks the compactor to compact partitions before they are due (early.go).
 //
 // # Compaction
 //

@@ -11,7 +11,8 @@ import (
 	"github.com/iggykafka/gateway/core/backend/watch"
 )
 
-// slowCompaction is how long a full volume may refuse records because compaction might free the space.
+// slowCompaction is how long the size limit waits for compaction to free space on a full volume, which refuses
+// records meanwhile.
 const slowCompaction = 30 * time.Second
 
 // EarlyQueue holds the partitions that the size limit wants compacted before they are due. A pass can take
@@ -21,14 +22,14 @@ type EarlyQueue struct {
 
 	mu    sync.Mutex
 	logs  []*partition.Log
-	since time.Time     // since when there have been any
+	since time.Time     // since when the limiter's requests have been non-empty; zero if the last was empty
 	done  watch.Watcher // wakes the limiter
 }
 
 // NewEarlyQueue returns an empty queue.
 func NewEarlyQueue() *EarlyQueue { return &EarlyQueue{wake: watch.New()} }
 
-// request replaces the partitions. done is woken when compaction has made progress with them.
+// request replaces the queued partitions with logs. done is woken once compaction has made progress in one of them.
 func (q *EarlyQueue) request(logs []*partition.Log, done watch.Watcher) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -43,7 +44,7 @@ func (q *EarlyQueue) request(logs []*partition.Log, done watch.Watcher) {
 	q.wake.Wake()
 }
 
-// slow reports whether the limiter has been asking for too long.
+// slow reports whether the limiter has been asking for compaction, without a break, for slowCompaction.
 func (q *EarlyQueue) slow() bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -77,9 +78,12 @@ func (c *Compactor) earlyRound(ctx context.Context) {
 	}
 }
 
-// compactEarly compacts a partition with its active segment, whatever its dirty ratio. Records that it cannot
-// compact, after an error or because of min.compaction.lag.ms, count as examined too, or the limit would wait
-// for them. It does wait for a segment with an open transaction, which soon ends.
+// compactEarly compacts a partition, including its active segment, whatever its dirty ratio is.
+//
+// The size limit waits for compaction to free the records above p.Compaction.Examined. So that offset also advances
+// past records that cannot be compacted, after an error or because of min.compaction.lag.ms. Otherwise the limit
+// would wait for them in vain. It does not advance past a segment with an open transaction, because the transaction
+// soon ends.
 func (c *Compactor) compactEarly(ctx context.Context, p *partition.Log) {
 	cfg := p.Topic.Info().Config
 	stable, err := p.Stable()

@@ -13,13 +13,15 @@ import (
 // earlier pass has compacted, to find the latest offset of each record key. rewriter.go then
 // removes the records that those supersede.
 //
-// If the table of keys fills up, the pass marks the records that it supersedes, with a bit for each,
-// and goes on with an empty table. It so reads the log once more for each table, but writes it only once.
+// The table of keys has a limited size. If it fills up, the pass reads the log, and sets one bit (a mark) for each
+// record that the table's keys supersede. It then continues with an empty table. So each further table costs one more
+// read of the log, but the log is written only once.
 
 const (
-	// maxTables bounds the time of a pass, for which the other partitions wait.
+	// maxTables limits the tables of keys in one pass, and so the time for which the other partitions wait.
 	maxTables = 16
-	// marksPerKey gives the marks a quarter of the memory that the table has.
+	// marksPerKey is how many marks are allowed for each key of the table. At one bit each, they take a quarter of
+	// the table's memory.
 	marksPerKey = compaction.BytesPerKey / 4 * 8
 )
 

@@ -94,8 +94,9 @@ func (l *Limiter) Check(ctx context.Context) {
 	}
 }
 
-// carryOut takes the actions of a plan, and reports whether another plan may get further at once. A cut inside
-// a segment ends at a batch, and so frees less than planned, and any cut may make room for another.
+// carryOut takes the actions of a plan, and reports whether a new plan might free more right away. That can happen in
+// two ways. A cut inside a segment stops at a batch boundary, and so frees less than planned. And the space that one
+// cut has freed may make room for the copy that another cut needs.
 func (l *Limiter) carryOut(ctx context.Context, s survey, plan sizelimit.Plan) (again bool) {
 	l.dir.Space.LimitSegments(plan.SegmentBytes)
 	l.compactor.Early.request(lists.Map(plan.Compact, func(ref sizelimit.Ref) *partition.Log { return s.log(ref).p }), l.due)
@@ -114,6 +115,7 @@ func (l *Limiter) carryOut(ctx context.Context, s survey, plan sizelimit.Plan) (
 	return (tried || plan.Unmet != sizelimit.Reason{}) && !l.report.failing.Load()
 }
 
+// changeEach calls change for the logs concurrently, and reports the errors.
 func (l *Limiter) changeEach(ctx context.Context, logs []*surveyedLog, change func(*surveyedLog) error) {
 	var work errgroup.Group
 	work.SetLimit(concurrentChanges)
@@ -129,8 +131,8 @@ func (l *Limiter) changeEach(ctx context.Context, logs []*surveyedLog, change fu
 	_ = work.Wait() // the errors have been logged
 }
 
-// dropWhole deletes the segments that end at or before their cuts. One that has grown or been compacted since
-// the survey stays, and so do those of a topic whose configs have changed.
+// dropWhole deletes the segments that end at or before their cuts. It keeps a segment that has grown or been
+// compacted since the survey, and all segments of a topic whose configs have changed.
 func (l *Limiter) dropWhole(s survey, cuts []sizelimit.Cut) {
 	logs := lists.Map(cuts, func(cut sizelimit.Cut) *partition.Log { return s.log(cut.Ref).p })
 	counts := make([]int, len(cuts))
@@ -171,7 +173,7 @@ func (l *Limiter) cutInside(ctx context.Context, s survey, cuts []sizelimit.Cut)
 	for rest := splits; len(rest) > 0 && ctx.Err() == nil; {
 		group := rest[:min(len(rest), concurrentSplits)]
 		if lists.Sum(group, func(s split) int64 { return s.g.Size }) > (freeSpace(l.dir)-volume.MetadataReserve)/2 {
-			group = rest[:1] // it makes room for the next
+			group = rest[:1] // the disk is too full to copy them all at once; one split makes room for the next
 		}
 		rest = rest[len(group):]
 		l.splitTogether(ctx, group)
@@ -179,6 +181,8 @@ func (l *Limiter) cutInside(ctx context.Context, s survey, cuts []sizelimit.Cut)
 	return len(splits) > 0
 }
 
+// splitTogether runs splits concurrently, and reports what they have deleted. If a segment cannot be split at the
+// planned position, it tells the surveyor, so that the next plan does not try the same again.
 func (l *Limiter) splitTogether(ctx context.Context, splits []split) {
 	gone, errs := make([]schema.Extent, len(splits)), make([]error, len(splits))
 	var work sync.WaitGroup
@@ -202,7 +206,7 @@ func (l *Limiter) splitTogether(ctx context.Context, splits []split) {
 	}
 }
 
-// seal begins a new segment if g still takes the appends.
+// seal rolls the log if g is still its active segment.
 func seal(p *partition.Log, g segment.Segment) error {
 	return p.RollIf(func(last segment.Segment) bool { return last.File == g.File })
 }

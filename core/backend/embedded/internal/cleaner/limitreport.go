@@ -65,7 +65,8 @@ func (r *LimitReport) Unmet() (_ sizelimit.Reason, unmet bool) {
 	return reason, reason != sizelimit.Reason{}
 }
 
-// deleted takes the bytes, if any, that a topic has lost early with one segment, and their largest timestamp.
+// deleted records that the limit has deleted bytes of one segment before their retention ended. newest is their
+// largest timestamp.
 func (r *LimitReport) deleted(topic string, bytes, newest int64) {
 	if bytes > 0 {
 		d := r.unlogged[topic]
@@ -74,7 +75,8 @@ func (r *LimitReport) deleted(topic string, bytes, newest int64) {
 	}
 }
 
-// failed logs the error, if any, of a change to a partition. One that is offline has logged its own.
+// failed logs the error, if any, of a change to a partition. It skips an offline partition, whose failure has already
+// been logged.
 func (r *LimitReport) failed(p *partition.Log, err error) {
 	if err != nil && !errors.Is(err, segment.ErrDeleted) && !errors.Is(err, context.Canceled) && p.Err() == nil {
 		r.failing.Store(true)
@@ -82,14 +84,14 @@ func (r *LimitReport) failed(p *partition.Log, err error) {
 	}
 }
 
-// measured takes the limit, and the size of all segments.
+// measured updates the metrics with the limit and the size of all segments.
 func (r *LimitReport) measured(limit, size int64) {
 	r.limit, r.size = limit, size
 	r.limitBytes.Set(float64(limit))
 	r.usedBytes.Set(float64(size))
 }
 
-// checked takes the result of a check. unmet is the zero value if the limit holds.
+// checked records the result of a check, and logs it if that is due. unmet is the zero value if the limit holds.
 func (r *LimitReport) checked(limit, size int64, unmet sizelimit.Reason) {
 	r.measured(limit, size)
 	failing := r.failing.Swap(false)

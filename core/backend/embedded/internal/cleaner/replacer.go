@@ -58,7 +58,8 @@ func (r *Replacer) Rewrite(p *partition.Log, group []segment.Segment, newSeg *se
 // writeSegment creates the file of a new segment, and calls fill to write it.
 type writeSegment func(newSeg *segment.Segment, fill func(io.Writer) error) error
 
-// rewriteAll is Rewrite for all the segments that produce writes, in their order.
+// rewriteAll is like Rewrite, but replaces the group with any number of segments. produce must call its argument once
+// for each new segment, in the order of their offsets.
 func (r *Replacer) rewriteAll(p *partition.Log, group []segment.Segment, produce func(writeSegment) error) error {
 	// Raise the store's format version, so that releases without compaction refuse to open it.
 	if err := r.Meta.RaiseLayout(schema.LayoutCompacted); err != nil {
@@ -140,8 +141,9 @@ func (r *Replacer) replace(p *partition.Log, group, written []segment.Segment) e
 		return err
 	}
 	p.Replace(group, written...)
-	// A split of a merged segment could reuse the name of a file that was merged into it. It begins with a
-	// checkpoint, so the pause keeps it waiting until those files are gone. Other removals may overlap.
+	// If several segments were merged, keep the pause until their files are deleted. A split of the merged segment
+	// could otherwise create a piece with the name of one of those files. A split begins with a checkpoint, so the
+	// pause makes it wait. A single old file has no such conflict.
 	if len(group) == 1 {
 		resume()
 	}

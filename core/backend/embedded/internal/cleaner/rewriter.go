@@ -196,7 +196,8 @@ func (rw *rewriter) hasRemains(seg segment.Segment) bool {
 	return err == nil && info.Size() > seg.Size
 }
 
-// change is what replaces the batch at a base offset, as retain returns it.
+// change is the first batch of a segment that compaction changes: its base offset, and the result of retain for it.
+// retain must see each batch only once, so write reuses this result.
 type change struct {
 	offset int64
 	batch  []byte
@@ -289,7 +290,7 @@ func (rw *rewriter) retain(ctx context.Context, b record.Batch, endsSegment bool
 	return rw.buf, err
 }
 
-// judge returns the verdict on the record with a number.
+// judge returns the verdict on a record. number is the record's index within the pass; see rewriter.judged.
 func (rw *rewriter) judge(number int64, r compaction.Record) compaction.Verdict {
 	if rw.superseded.has(number) || r.Offset < rw.start {
 		return compaction.Remove

@@ -15,8 +15,8 @@ import (
 
 // This file keeps the copies of segments from filling the disk.
 
-// copyReserve is the free space that no copy takes. The other half of the reserve for metadata lets a copy free
-// space on a disk that is too full for records.
+// copyReserve is the free space that a copy of a segment must leave. It is only half of what records must leave, so a
+// copy can still run, and free space, on a disk that is too full for records.
 const copyReserve = volume.MetadataReserve / 2
 
 var errNoSpace = errors.New("not enough disk space")
@@ -29,8 +29,8 @@ func freeSpace(dir *volume.Dir) int64 {
 	return math.MaxInt64
 }
 
-// reserveWriter fails before it would take copyReserve. Appends go on during a copy, so a check at the start
-// is not enough.
+// reserveWriter fails a write that would leave less than copyReserve free. Appends go on during a copy, so one check
+// at the start is not enough.
 type reserveWriter struct {
 	dir       *volume.Dir
 	to        io.Writer
@@ -51,8 +51,9 @@ func (w *reserveWriter) Write(b []byte) (int, error) {
 	return w.to.Write(b)
 }
 
-// checkSpace returns an error if the disk has no space for what the pass retains of a group, whose first record
-// has a number. A copy that was bound to fail would fill the disk, and so stop the producers, in every round.
+// checkSpace returns an error if the disk has no space for the records of a group that the pass retains. number is
+// the index of the group's first record within the pass. Without this check, a copy that cannot fit would fill the
+// disk in every round, and stop the producers each time.
 func (rw *rewriter) checkSpace(ctx context.Context, group []segment.Segment, number int64) error {
 	free, size := freeSpace(rw.dir), segment.SizeOf(group)
 	if size <= free-volume.MetadataReserve {

@@ -10,8 +10,8 @@ import (
 	"github.com/iggykafka/gateway/internal/storage/sizelimit"
 )
 
-// split deletes the beginning of a log's first segment. It copies the other batches, unchanged, into several
-// segments of the next generation, which replace it as compaction's output would.
+// split is the task of deleting the beginning of a log's first segment, g. The remaining batches are copied,
+// unchanged, into several segments of the next generation, the pieces. Those replace g as compaction's output would.
 //
 // A pass of compaction may run at the same time. The two never write the same file, because compaction's
 // output has the base offset of an existing segment, and every piece begins inside one. Whichever finishes
@@ -19,10 +19,10 @@ import (
 type split struct {
 	log      *surveyedLog
 	g        segment.Segment
-	times    sizelimit.Segment
-	position int64 // the batches that end at or before it are deleted
-	obsolete int64 // those before this position are no loss
-	piece    int64 // the size at which a new segment ends
+	times    sizelimit.Segment // estimates when each part of g was written
+	position int64             // the batches that end at or before it are deleted
+	obsolete int64             // the records before this position had already expired or been deleted
+	piece    int64             // the size at which a new segment ends
 }
 
 // largeFirstBatch is the error of a split that would delete nothing.
@@ -95,7 +95,8 @@ func (s split) beginning(ctx context.Context, files *segment.Cache) (schema.Exte
 	return gone, ctx.Err()
 }
 
-// header reads that of the batch at a position, and checks its offsets, which no CRC covers.
+// header reads the header of the batch at a position, and checks that its offsets continue at next. No CRC covers the
+// base offset.
 func (s split) header(in *segment.BatchReader, position, next int64) (segment.Header, error) {
 	h, err := in.Header(position)
 	at := segment.Position{Segment: s.g}

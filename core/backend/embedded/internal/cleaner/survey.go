@@ -24,7 +24,9 @@ type surveyor struct {
 	now    func() time.Time
 
 	notes map[*segment.File]fileNote
-	// capacity is that of the survey before the latest deletions, which ended at deletedAt.
+	// capacity is survey.capacity from before the latest deletions, which ended at deletedAt. A deletion turns
+	// segments into free space, so it should not change the capacity. If a later survey finds less, the difference is
+	// taken to be files that the file system has yet to free.
 	capacity  int64
 	deletedAt time.Time
 }
@@ -32,10 +34,11 @@ type surveyor struct {
 // fileNote is what has been found out about a segment's file.
 type fileNote struct {
 	settled bool  // it is sealed, and its reserved space has been reported
-	head    int64 // sizelimit.Segment.Head
+	head    int64 // the size of a beginning that cannot be split; see sizelimit.Segment.Head
 }
 
-// survey is the store at one moment, with the logs that its description stands for.
+// survey is the store at one moment: its description for package sizelimit, and the log behind each described
+// partition. logs has the same indexes as Store.Topics and their Partitions.
 type survey struct {
 	sizelimit.Store
 	logs     [][]surveyedLog
@@ -48,7 +51,7 @@ func (s survey) partition(ref sizelimit.Ref) *sizelimit.Partition {
 	return &s.Topics[ref.Topic].Partitions[ref.Partition]
 }
 
-// size returns that of all segments, also in offline partitions.
+// size returns the total size of all segments, including those of offline partitions.
 func (v *surveyor) size() int64 {
 	return lists.Sum(v.topics.All(), func(t *partition.Topic) (sum int64) {
 		for _, size := range t.Sizes() {
@@ -58,7 +61,7 @@ func (v *surveyor) size() int64 {
 	})
 }
 
-// survey reads from the logs only if the store has to free space.
+// survey describes the store. It reads from segment files only if the store has to free space.
 func (v *surveyor) survey(ctx context.Context) survey {
 	s := survey{Store: sizelimit.Store{Limit: v.limit}}
 	now := v.now().UnixMilli()
@@ -92,7 +95,7 @@ func (v *surveyor) survey(ctx context.Context) survey {
 	return s
 }
 
-// describe returns what the list of a log's segments says.
+// describe describes a partition from its list of segments alone, without I/O.
 func (v *surveyor) describe(segments []segment.Segment, offline bool, now int64) sizelimit.Partition {
 	p := sizelimit.Partition{Offline: offline, Segments: make([]sizelimit.Segment, len(segments))}
 	for i, g := range segments {
@@ -108,13 +111,15 @@ func (v *surveyor) describe(segments []segment.Segment, offline bool, now int64)
 	return p
 }
 
+// measureVolume fills in s.Volume and s.capacity, unless the volume does not report its size.
 func (v *surveyor) measureVolume(s *survey) {
 	disk := v.dir.Describe()
 	if disk.Total <= 0 {
 		return
 	}
 	s.Volume = sizelimit.Volume{Total: disk.Total, Free: disk.Usable - volume.MetadataReserve, Scratch: disk.Usable - copyReserve - scratchMargin}
-	// No record is deleted for the space that a backup holds. The backup fails instead.
+	// Count the space that a backup holds as free, so that no record is deleted for it. If the volume is short of
+	// space, the backup is aborted instead.
 	held := v.dir.Keeper.HeldBytes()
 	if s.ShortOfSpace() {
 		v.dir.Keeper.GiveWay()
@@ -141,8 +146,9 @@ func (v *surveyor) noteHead(g segment.Segment, position int64) {
 	v.notes[g.File] = fileNote{head: position}
 }
 
-// findReserved returns the space that a log's files take beyond their ends, and carries their notes over. The
-// active segment is going to use its own, so that counts only if asked for.
+// findReserved returns the space that the file system has preallocated beyond the ends of a log's files, and lists
+// those files in log.reserving. The active segment is going to use its preallocated space, so it counts only with
+// withActive. findReserved also copies the files' notes into notes, which replaces v.notes.
 func (v *surveyor) findReserved(log *surveyedLog, withActive bool, notes map[*segment.File]fileNote) (total int64) {
 	for _, g := range log.Segments {
 		note := v.notes[g.File]
@@ -170,7 +176,7 @@ type surveyedLog struct {
 // reconfigured reports whether the topic's configs have changed since.
 func (log *surveyedLog) reconfigured() bool { return log.p.Topic.Info().Config != log.info.Config }
 
-// locate turns a position in the log into the number of segments before it, and a position in the next one.
+// locate converts a byte position in the whole log into the index of a segment, and a position inside that segment.
 func (log *surveyedLog) locate(position int64) (index int, inside int64) {
 	for position > 0 && position >= log.Segments[index].Size {
 		position -= log.Segments[index].Size
@@ -192,7 +198,7 @@ func (log *surveyedLog) positionOf(offset int64) int64 {
 	return before + log.p.Reader().PositionIn(g.File, offset)
 }
 
-// examine fills in what is obsolete, unstable and dirty.
+// examine fills in the fields Obsolete, Unstable and Dirty of described. It may read segment files.
 func (log *surveyedLog) examine(ctx context.Context, described *sizelimit.Partition, now int64) {
 	stable, err := log.p.Stable()
 	if err != nil {
@@ -207,8 +213,8 @@ func (log *surveyedLog) examine(ctx context.Context, described *sizelimit.Partit
 	}
 }
 
-// firstRetained returns the offset below which all records have expired or been deleted. Retention's next scan
-// may be minutes away, and does not look into a segment.
+// firstRetained returns the offset below which all records have expired or been deleted. That can be above the log
+// start offset, because retention's next scan may be minutes away, and retention deletes only whole segments.
 func (log *surveyedLog) firstRetained(ctx context.Context, now int64) int64 {
 	cfg := log.info.Config
 	expired := countDroppable(log.Snapshot, cfg, now)

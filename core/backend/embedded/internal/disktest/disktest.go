@@ -40,14 +40,14 @@ func New() *Disk {
 	return d
 }
 
-// Inject lets fault decide the outcome of each operation. nil mends the disk.
+// Inject lets fault decide the outcome of each operation. With nil, all operations succeed again.
 func (d *Disk) Inject(fault errorfs.InjectorFunc) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.fault = fault
 }
 
-// Fail fails every operation of a kind on the paths that contain a text. A nil error mends the disk.
+// Fail fails every operation of a kind on the paths that contain a text. With a nil error, they succeed again.
 func (d *Disk) Fail(kind errorfs.OpKind, path string, err error) {
 	d.Inject(func(op errorfs.Op) error {
 		if op.Kind == kind && strings.Contains(op.Path, path) {

@@ -7,8 +7,8 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 )
 
-// FailNth fails only the n-th operation from now on, counted from 0. mend ends that, and returns the
-// operation, unless there have been too few.
+// FailNth fails only the n-th operation from now on, counted from 0. The returned function removes the fault, and
+// returns the operation that has failed. reached is false if there were too few operations.
 func (d *Disk) FailNth(n int, err error) (mend func() (failed errorfs.Op, reached bool)) {
 	var mu sync.Mutex
 	var failed errorfs.Op
@@ -36,7 +36,7 @@ var changeNames = map[errorfs.OpKind]string{
 	errorfs.OpFileSync: "sync", errorfs.OpFileSyncData: "sync",
 }
 
-// Changes mends the disk, and returns the changes and syncs during an action, such as "sync /dir".
+// Changes removes any injected fault, and returns the changes and syncs during an action, such as "sync /dir".
 // Opening a file for writing counts as "create".
 func (d *Disk) Changes(action func()) []string {
 	var mu sync.Mutex

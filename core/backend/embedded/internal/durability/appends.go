@@ -8,22 +8,24 @@ import (
 	"github.com/iggykafka/gateway/core/backend/embedded/internal/wal"
 )
 
-// Appends are the writes of one request.
+// Appends is the batches of one request, which the functions below identify by their index.
 type Appends struct {
 	Count int
-	// Size returns the bytes of one. It is nil for markers and the gateway's own records, which are not
-	// admitted, so that they get their turn when producers overload the volume.
+	// Size returns the size of a batch in bytes. It is nil for transaction markers and the gateway's own records.
+	// Those skip admission, so that they are written even while producers overload the volume.
 	Size func(i int) int64
-	// Write writes one, and returns what its acknowledgement must wait for, or nil.
+	// Write writes a batch, and returns what its acknowledgement must wait for, or nil.
 	Write func(i int) Waiter
-	// Fail takes the error of one that was not admitted or not synced. Calls for different ones may overlap.
+	// Fail is called for a batch that was not admitted, or whose sync has failed. Calls for different batches may
+	// overlap.
 	Fail func(i int, err error)
 }
 
 // Run writes the appends in their order, as the mode admits them, and waits until they are durable.
 //
-// A large request is admitted in parts, so that others get their turns in between. Each part but the
-// last is awaited in the background, because the next may need the room that it gives back.
+// A large request is admitted in parts, so that other requests get their turns in between. A part keeps its permit
+// until it is synced, and the next part may need that capacity. So each part but the last is awaited in the
+// background.
 func (a Appends) Run(ctx context.Context, mode Mode) {
 	var earlier sync.WaitGroup
 	defer earlier.Wait()
@@ -57,6 +59,8 @@ type part struct {
 // admitter is Mode.Admit for a request's first part, and wal.Permit.AdmitNext for the others.
 type admitter func(ctx context.Context, n int, size func(i int) int64) (_ wal.Permit, count int, _ error)
 
+// writePart waits for the admission of the appends from the index first on, and writes those that are admitted. If
+// admission fails, all remaining appends fail.
 func (a Appends) writePart(ctx context.Context, admit admitter, first int) part {
 	p := part{end: a.Count}
 	if a.Size != nil {
@@ -79,6 +83,7 @@ func (a Appends) writePart(ctx context.Context, admit admitter, first int) part 
 	return p
 }
 
+// awaitPart waits for the syncs of a part, and then releases its permit.
 func (a Appends) awaitPart(ctx context.Context, p part) {
 	var stored int64
 	for k, err := range Await(ctx, p.syncs) {

@@ -15,6 +15,12 @@
 //     admission, and those of the busiest connections wait longest.
 //
 // Package wal states the invariants of the shared write-ahead log.
+//
+// # Terms
+//
+// A batch is shown when the high watermark passes it, so that readers can see it. An append is admitted when it may
+// be written without overloading the volume. The shared log is the write-ahead log of package wal. A trim syncs the
+// segments that have entries there, and then drops those entries.
 package durability
 
 import (
@@ -33,12 +39,13 @@ type Mode interface {
 	// Admit waits until the volume can take the first of n appends, and returns how many of them the permit
 	// covers. The caller holds no lock of a partition.
 	Admit(ctx context.Context, n int, size func(i int) int64) (_ wal.Permit, count int, _ error)
-	// Track returns the part of the mode that belongs to one partition.
+	// Track returns the Tracker for one partition.
 	Track(Log, Topic) Tracker
-	// VisibleIsDurable reports whether all that readers see survives a power failure, which a checkpoint
-	// may then claim.
+	// VisibleIsDurable reports whether every record that readers see survives a power failure. If so, a checkpoint
+	// may call the whole visible log synced.
 	VisibleIsDurable() bool
-	// Created is called when a directory has got a new name, before records are written under that.
+	// Created is called after a file or a subdirectory has been created in dir, and before records are written to it.
+	// A mode that promises durability syncs dir, so that the new name survives a power failure.
 	Created(dir string) error
 	// SyncQueued runs the syncs that have been left to the background.
 	SyncQueued()
@@ -49,19 +56,20 @@ type Mode interface {
 // Tracker follows the writes of one partition. The partition calls it with its write lock held, so
 // calls never overlap.
 type Tracker interface {
-	// Wrote takes a batch that is now in the last segment, and shows it to readers when it may.
+	// Wrote is called after a batch has been written to the last segment. It shows the batch to readers, at once or
+	// after its sync.
 	Wrote(Write)
 	// Pending returns what an acknowledgement of the writes so far must wait for, or nil.
 	Pending() Waiter
-	// BeforeRoll precedes the creation of a segment that follows another.
+	// BeforeRoll is called before a new segment is created after an existing one. An error prevents the roll.
 	BeforeRoll() error
-	// Rolled says that a segment has been sealed, and that the next begins at an offset.
+	// Rolled is called after a roll. old has been sealed, and the new segment begins at the offset next.
 	Rolled(old segment.Segment, next int64)
-	// Recovered takes the segments that the previous process may not have synced.
+	// Recovered is called after recovery, with the segments that the previous process may not have synced.
 	Recovered([]segment.Segment) error
 	// SyncWithin applies flush.ms to the writes so far.
 	SyncWithin(ms int64)
-	// SyncAll makes the writes so far durable. The log has a segment.
+	// SyncAll makes the writes so far durable. It may be called only if the log has a segment.
 	SyncAll() error
 }
 

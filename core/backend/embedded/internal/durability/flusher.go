@@ -57,9 +57,10 @@ func (f *flusher) Pending() Waiter {
 	return &pendingFlush{flusher: f, offset: f.requested}
 }
 
-// BeforeRoll keeps a power failure from cutting the old segment short and keeping the new one. A
-// producer's retry of a batch in that gap would be acknowledged as a duplicate. A mirror, whose copying
-// resumes at the log end offset, would never refill it.
+// BeforeRoll syncs the old segment if the topic has flush.messages, as every mirror does. Otherwise a power failure
+// could cut the old segment short and keep the new one, which leaves a gap in the log. A producer's retry of a batch
+// in that gap would be acknowledged as a duplicate. A mirror, whose copying resumes at the log end offset, would
+// never refill the gap.
 func (f *flusher) BeforeRoll() error {
 	if f.topic.FlushConfig().FlushMessages > 0 {
 		return f.SyncAll()
@@ -90,7 +91,7 @@ func (f *flusher) SyncWithin(ms int64) {
 
 func (f *flusher) SyncAll() error { return f.flush(f.offsets().Next) }
 
-// offsets ignores whether the partition is usable, which flush finds out.
+// offsets returns the log's offsets, even if the partition is offline or deleted. flush detects that.
 func (f *flusher) offsets() segment.Offsets {
 	status, _ := f.log.Status()
 	return status.Offsets

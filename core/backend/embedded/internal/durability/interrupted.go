@@ -15,9 +15,11 @@ type replayTarget struct {
 	meta *kv.DB
 }
 
-// usableLength returns the length of the file for a replay, which is its size unless a power failure has
-// interrupted the sync of a large batch. The file then counts as ending before that batch, as it does if the
-// file system has not stored its size. The entries behind it are dropped, and recovery finds an interrupted write.
+// usableLength returns the length that a replay should assume for the file, whose real size is size.
+//
+// The two differ only if a power failure has interrupted the sync of a large batch, and left zeros in its place
+// (wal/marks.go). The file then counts as ending before that batch, just as if the file system had not stored the new
+// size. The replay drops the entries behind it, and recovery finds an ordinary interrupted write.
 func (t replayTarget) usableLength(b *wal.Backlog, size int64) (int64, error) {
 	gaps, err := b.UnsyncedGaps()
 	if err != nil || len(gaps) == 0 {
@@ -40,7 +42,8 @@ func (t replayTarget) usableLength(b *wal.Backlog, size int64) (int64, error) {
 	return size, nil
 }
 
-// checkpointed reports whether a checkpoint shows that a segment was durable up to a position, or may show that.
+// checkpointed reports whether the partition's checkpoint covers a segment up to a position, which shows that those
+// bytes were durable. If the checkpoint cannot be read, it returns true, so that no entry is dropped on a guess.
 func (t replayTarget) checkpointed(s wal.Segment, position int64) bool {
 	value, err := t.meta.Get(schema.Partition{Partition: partitionOf(s)}.Key(schema.KeyState))
 	if err != nil || value == nil {

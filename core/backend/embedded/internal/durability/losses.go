@@ -10,9 +10,9 @@ import (
 	"github.com/iggykafka/gateway/core/backend/embedded/internal/wal"
 )
 
-// This file reports a shared log that has lost its end. That does not stop a start, because none of the
-// evidence is proof: a device can garble an interrupted write, and a copy of a running store can have a
-// witness without its file.
+// This file reports a shared log that has lost its end. That does not stop a start, because none of the evidence is
+// proof: a device can garble an interrupted write, and a copy of a running store can lack a file of the log although
+// it has that file's witness (wal/witness.go).
 
 var flawDescriptions = map[wal.Flaw]string{
 	wal.Garbled:   "the end of the shared write-ahead log is damaged",
@@ -38,8 +38,8 @@ func reportLosses(d *volume.Dir, meta *kv.DB, log *wal.Log) (lost bool) {
 	return lost
 }
 
-// keepAll puts the files of a log that has lost records in the quarantine. A replay leaves no hole, so it
-// also drops the intact records that follow lost ones.
+// keepAll puts the files of a log that has lost records in the quarantine. The operator may need them: a replay
+// leaves no hole in a segment, so it also drops the intact records that follow lost ones.
 func keepAll(d *volume.Dir, log *wal.Log) {
 	var errs error
 	for _, path := range log.Paths() {

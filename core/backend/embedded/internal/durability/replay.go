@@ -12,9 +12,9 @@ import (
 	"github.com/iggykafka/gateway/core/backend/embedded/internal/wal"
 )
 
-// Replay writes the entries of earlier processes to their segments. It goes by the files alone, because
-// the metadata may show a deletion that is not stored. A partition whose segment cannot be written
-// or synced is offline, and keeps its entries for the next replay.
+// Replay writes the entries of earlier processes to their segments. Only a segment's file decides whether the segment
+// still exists, because the metadata may show a deletion that has not reached the disk. A partition whose segment
+// cannot be written or synced is offline, and keeps its entries for the next replay.
 func (s *SharedLog) Replay(ctx context.Context) error {
 	damaged, err := loadSharedLog(s.Dir, s.log)
 	if err != nil {
@@ -47,7 +47,8 @@ func (s *SharedLog) Replay(ctx context.Context) error {
 		return err == nil
 	})
 	if err != nil && ctx.Err() == nil {
-		// A later replay would write the old entries over new records, so accept none.
+		// The old entries could not be dropped. A later replay would write them over new records, so fail the store,
+		// which then accepts no records.
 		s.Meta.Fail(fmt.Errorf("shared write-ahead log: %w", volume.WithoutSyncMark(err)))
 	}
 	return ctx.Err()
@@ -77,7 +78,8 @@ func (s *SharedLog) restore(b *wal.Backlog) error {
 	return file.SyncData()
 }
 
-// InUse reports, after Replay, whether the log has entries or may get some. It removes an empty log's directory.
+// InUse reports, after Replay, whether the log has entries or may get some. If the log is empty, InUse also removes
+// its directory.
 func (s *SharedLog) InUse() bool { return !s.log.RemoveIfEmpty() || s.Limits.LargeAppend > 0 }
 
 // Replayed returns the directory's file system as Replay would leave it, and changes nothing.

@@ -28,8 +28,9 @@ const (
 	// trimRate is the maximum number of segments that a trim syncs per second while it has time.
 	trimRate  = 500
 	trimBurst = 16
-	// A segment that has got the bytes of so many large appends is synced without waiting for a trim. A
-	// sync of megabytes would occupy a slow volume, and delay all commits, for tens of milliseconds.
+	// earlySyncAppends is when a busy segment is synced without waiting for a trim: once it has sent that many times
+	// Limits.LargeAppend bytes to the shared log. If it collected megabytes, their sync would occupy a slow volume,
+	// and delay all commits, for tens of milliseconds.
 	earlySyncAppends = 4
 )
 
@@ -42,11 +43,11 @@ type Limits struct {
 
 // DefaultLimits are those of a gateway.
 //
-// A sync takes two operations, in which a typical network volume could write about 80 kB. So writing
-// less than that twice is cheaper than a sync of its own.
+// A sync takes two operations, in which a typical network volume could write about 80 kB. So for a smaller append, it
+// is cheaper to write a second copy to the shared log than to sync its segment.
 //
-// Each round of the log costs one sync for each busy segment, so its size sets the highest throughput
-// with many partitions. It also sets how much a start after a crash has to replay.
+// Each trim costs one sync for each busy segment, and a larger log needs fewer trims. So MaxBytes sets the highest
+// throughput with many partitions. It also sets how much a start after a crash has to replay.
 var DefaultLimits = Limits{LargeAppend: 64 << 10, MaxBytes: 512 << 20}
 
 // SharedLogParams are the dependencies of a SharedLog.
@@ -105,7 +106,8 @@ func (s *SharedLog) takes(appendSize int64) bool {
 	return appendSize < s.Limits.LargeAppend && !s.Guard.Full()
 }
 
-// syncEarly has a segment synced in the background if it has sent enough bytes to the log, and reports whether it does.
+// syncEarly asks Run to sync a segment in the background if sharedBytes, which the segment has sent to the log, are
+// enough. It reports whether Run has accepted the request.
 func (s *SharedLog) syncEarly(p Log, f *segment.File, sharedBytes int64) bool {
 	if sharedBytes < earlySyncAppends*s.Limits.LargeAppend {
 		return false
@@ -169,11 +171,14 @@ func (s *SharedLog) Finish() (empty bool) {
 	return empty
 }
 
-// store reports whether a running store no longer needs a backlog.
+// store is the callback of a trim in a running store. It syncs the segment that a backlog belongs to, and reports
+// whether the backlog's entries may be dropped. If they were written through another file handle, it first writes
+// them again; see invariant 3 of package wal.
 func (s *SharedLog) store(b *wal.Backlog) bool {
 	p, g := s.usableSegment(b.Segment)
 	if g.File == nil {
-		// A segment leaves memory before its deletion is stored, and its file goes only afterwards.
+		// The segment is not in a usable log. That does not prove its deletion, because a segment leaves memory
+		// before its deletion is stored. Drop the entries only once the file is gone.
 		_, err := s.Dir.FS.Stat(segmentPath(s.Dir, b.Segment))
 		return errors.Is(err, fs.ErrNotExist)
 	}
@@ -231,7 +236,8 @@ type failure struct {
 	at  time.Time
 }
 
-// Err returns the error for as long as the retries, which follow every trimInterval, may have failed too.
+// Err returns the last error if it is recent, and otherwise nil. A failed operation is retried every trimInterval, so
+// an error that has not recurred within three intervals is over.
 func (l *LastFailure) Err() error {
 	if f := l.last.Load(); f != nil && time.Since(f.at) < 3*trimInterval {
 		return f.err

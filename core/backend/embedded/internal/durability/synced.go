@@ -19,10 +19,10 @@ import (
 
 // Synced is the Mode of storage.sync: a batch is shown to readers and acknowledged only after an fsync.
 //
-// For a small append, that is the one of the shared write-ahead log. A large one syncs its own segment,
-// and so does any that the shared log cannot take or fails to commit. Both ways end in Log.Show, and an
-// acknowledgement waits until its bytes are visible. A partition runs one fsync at a time, and the
-// appends that arrive meanwhile share the next.
+// For a small append, that is the fsync of the shared write-ahead log. A large append syncs its own segment, and so
+// does any append that the shared log cannot take or fails to commit. Both ways end in Log.Show, and an
+// acknowledgement waits until its bytes are visible. A partition runs one fsync at a time, and the appends that
+// arrive meanwhile share the next.
 type Synced struct {
 	syncer Syncer
 	shared *SharedLog
@@ -69,17 +69,20 @@ func (m *Synced) SyncAtShutdown(logs []Log) error {
 type syncTracker struct {
 	mode *Synced
 	log  Log
-	// lastCommit is the shared log's commit that has the last batch, or nil if it has no copy of that.
+	// lastCommit is the commit of the shared log that contains the partition's last batch. It is nil if that batch
+	// did not go to the shared log.
 	lastCommit *wal.Commit
 	// sharedBytes counts what has gone from the last segment to the shared log since its last early sync.
 	sharedBytes int64
-	// unsharedEnd is where the last batch of the last segment ends that has not gone to the shared log. It
-	// is 0 once that is known to be durable.
+	// unsharedEnd is the position in the active segment where the latest batch ends that did not go to the shared
+	// log. It is reset to 0 once that batch is known to be durable. Until then, each entry needs a mark before it
+	// (wal/marks.go).
 	unsharedEnd int64
 
 	mu      sync.Mutex
 	running *runningSync // the fsync in flight, or nil
-	// markedEnd is where the bytes end that the marks in the shared log call unsynced, or 0.
+	// markedEnd is not 0 while the shared log has a mark which says that the bytes up to this position are not all
+	// synced. showSynced must then correct that mark.
 	markedEnd int64
 }
 
@@ -118,8 +121,8 @@ func (t *syncTracker) share(w Write) *wal.Commit {
 	return shared.log.Append(entry, func() { t.log.Show(w.File, w.position(), w.Extent) })
 }
 
-// markUnshared tells the shared log how much of the segment is durable, if the next entry follows a batch
-// that has not gone there. It reports false if the log does not take the mark.
+// markUnshared writes a mark, which tells the shared log how much of the segment is durable, if the next entry
+// follows a batch that bypassed the log. It returns false if the log refuses the mark.
 func (t *syncTracker) markUnshared(f *segment.File) bool {
 	if t.unsharedEnd == 0 {
 		return true
@@ -141,7 +144,7 @@ func (t *syncTracker) markUnshared(f *segment.File) bool {
 // showSynced makes a synced extent visible, and corrects the marks that call it unsynced. Otherwise a replay
 // would take damage to it for an interrupted write, and silently drop the acknowledged batches behind it.
 //
-// No append waits for that commit, which would cost it another sync.
+// No append waits for the commit of the new mark, because that would cost it another sync.
 func (t *syncTracker) showSynced(f *segment.File, synced schema.Extent) {
 	t.mu.Lock()
 	defer t.mu.Unlock()

@@ -47,7 +47,8 @@ func (s Syncer) checkSync(p Log, err error) error {
 	return err
 }
 
-// FailRecovery takes a partition offline. A failed sync makes the store reopen, and so try again.
+// FailRecovery takes a partition offline that could not be recovered. If err is a failed sync, the store will also
+// reopen, and so try again.
 func (s Syncer) FailRecovery(p Log, err error) {
 	_ = s.checkSync(p, err)
 	if p.Err() != nil {

@@ -50,9 +50,9 @@ type DB struct {
 	// retries a failed flush for ever, so a flush's error marks the store as failed while the
 	// count is above zero. The operations would otherwise hang.
 	flushWaiters atomic.Int32
-	// flushResult tells a flush's background error from those of compactions and statistics, for
-	// which nothing waits. It is not enough alone, because Pebble also gives an error to a
-	// successful flush that had nothing to write.
+	// flushResult is the result of the latest memtable flush. It tells a flush's background error from the errors of
+	// compactions and statistics, for which nothing waits. It cannot replace flushWaiters, because Pebble also
+	// reports an error for a successful flush that had nothing to write.
 	flushResult atomic.Pointer[error]
 	// lastSynced is the sequence number of the last batch synced to disk. The next commit writes
 	// that number to the write-ahead log, and resets this field to 0. The next start uses the number

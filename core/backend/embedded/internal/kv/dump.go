@@ -6,15 +6,15 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 )
 
-// Dump is all keys at one moment, with the commits that are not synced yet. Pebble's own Checkpoint would
-// not do for a backup, because it writes to the volume, where an error would fail the live store.
+// Dump is a snapshot of all keys for a backup, including the commits that are not synced yet. Pebble's own Checkpoint
+// would not do, because it writes to the volume, where an error would fail the live store.
 type Dump struct {
 	meta   *DB
 	keys   *pebble.Iterator
 	closed atomic.Bool
 }
 
-// Dump does no I/O. The result must be closed before the database is.
+// Dump takes a snapshot of all keys, without any I/O. The result must be closed before the database is.
 func (m *DB) Dump() (*Dump, error) {
 	keys, err := m.db.NewIter(nil)
 	return &Dump{meta: m, keys: keys}, err

@@ -8,13 +8,16 @@ import (
 	"github.com/iggykafka/gateway/core/backend/embedded/internal/schema"
 )
 
-// layout is what schema.KeyFormat and schema.KeyLastingLayout say.
+// layout is the store's layout version (schema/layout.go), which keeps earlier releases from opening a store that
+// they would misread. Most features raise it for good: that is the lasting version. The shared log raises it only
+// while the log may have entries. During that time, schema.KeyFormat holds schema.LayoutSharedLog, and
+// schema.KeyLastingLayout holds the version to return to.
 type layout struct {
 	lasting   int  // the version apart from the shared log; 0 in a new store
 	sharedLog bool // the shared log may have entries
 }
 
-// changeLayout commits b durably, together with what change makes of the layout.
+// changeLayout applies change to the layout, adds the result to b, and commits b durably.
 func (m *DB) changeLayout(b *Batch, change func(*layout)) error {
 	m.layoutMu.Lock()
 	defer m.layoutMu.Unlock()
@@ -28,7 +31,7 @@ func (m *DB) changeLayout(b *Batch, change func(*layout)) error {
 	next := m.layout
 	change(&next)
 	switch {
-	case next == m.layout: // after a write error, it may not be on disk, but then the commit fails
+	case next == m.layout: // nothing to write; if an earlier write of it has failed, this commit fails too
 	case next.sharedLog:
 		b.Set(schema.PlainKey(schema.KeyFormat), schema.EncodeLayout(schema.LayoutSharedLog))
 		b.Set(schema.PlainKey(schema.KeyLastingLayout), schema.EncodeLayout(next.lasting))

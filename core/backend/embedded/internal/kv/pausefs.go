@@ -10,8 +10,8 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
-// testedPebble is the version of which pauseFS knows the functions and their locks. A program's other
-// modules can select a later one.
+// testedPebble is the version of Pebble whose function names and locking pauseFS relies on. A program's other modules
+// can select a later version.
 const (
 	pebbleModule = "github.com/cockroachdb/pebble/v2"
 	testedPebble = "v2.1.7"

@@ -84,7 +84,8 @@ func (d *dir) subdirectory(name string) *os.File {
 	return d.held[name]
 }
 
-// at calls an operation with the descriptor and the relative name that a path stands for.
+// at resolves a path for one of the *at system calls, such as openat. It passes call the descriptor of the root or of
+// a held subdirectory, and the name relative to that. op names the operation in the error.
 func (d *dir) at(op, path string, call func(fd int, name string) error) error {
 	name, err := filepath.Rel(d.path, path)
 	if err != nil {
@@ -101,13 +102,15 @@ func (d *dir) at(op, path string, call func(fd int, name string) error) error {
 	return nil
 }
 
-// change is at for an operation that may change something.
+// change is like at, for an operation that may modify the directory. It fails if d is read-only, or has lost a lock
+// file.
 func (d *dir) change(op, path string, call func(fd int, name string) error) error {
 	if d.readOnly {
 		return &iofs.PathError{Op: op, Path: path, Err: unix.EROFS}
 	}
 	if err := d.checkLocks(); err != nil {
-		// Callers must take this neither for a file that is already gone nor for a failed volume.
+		// Return a permission error, and do not wrap err. Callers would take ErrNotExist to mean that their own file
+		// is already gone, and other errors to mean that the volume has failed.
 		return &iofs.PathError{Op: op, Path: path, Err: fmt.Errorf("%w: %s", iofs.ErrPermission, err.Error())}
 	}
 	return d.at(op, path, call)

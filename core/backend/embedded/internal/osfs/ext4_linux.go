@@ -11,7 +11,8 @@ import (
 // absentAttribute is an extended attribute that no file has.
 const absentAttribute = "user.kafka-gateway.absent"
 
-// wrap takes the results of opening a file, and adds the check of the journal if it is on ext4.
+// wrap takes the results of opening a file. If the file is on ext4, it makes each sync also check that the journal
+// still works. The package comment says why.
 //
 // It leaves out read-only mounts, on which the check would always fail. The parent of the data
 // directory can be on one. If ext4 has made itself read-only after an error, fsync reports that.

@@ -13,8 +13,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// lockedHere has the files that this process has locked, as keys of the type lockID. A record lock does
-// not exclude its own process, which even loses it by closing any descriptor of the file.
+// lockedHere has the files that this process has locked, as keys of the type lockID. It is needed because an fcntl
+// lock does not exclude the process that holds it. That process would even lose the lock by closing any descriptor of
+// the file, so it must not open the file a second time.
 var lockedHere sync.Map
 
 // lockID identifies a lock file by its directory, because it may not exist yet.
@@ -25,8 +26,8 @@ type lockID struct {
 
 var errLockedHere = errors.New("lock held by current process")
 
-// Lock takes the same kind of lock as vfs.Default, and so excludes every release. A read-only Dir
-// creates no lock file: if there is none, no process has the lock.
+// Lock takes the same kind of lock as vfs.Default, which every release of the gateway uses. A read-only Dir creates
+// no lock file: if there is none, no process has the lock.
 func (d *dir) Lock(path string) (io.Closer, error) {
 	parent, err := d.stat(filepath.Dir(path))
 	if err != nil {

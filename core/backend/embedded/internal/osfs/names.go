@@ -34,7 +34,8 @@ func (d *dir) open(path string, flags int) (f *os.File, _ error) {
 	return f, err
 }
 
-// openOrCreate takes separate steps, so that only a new file gets another owner.
+// openOrCreate opens a file for writing, and creates it if it is missing. It does not simply use O_CREAT, because
+// open must know whether the file is new: only a new file is given to the store's owner.
 func (d *dir) openOrCreate(path string) (*os.File, error) {
 	f, err := d.open(path, unix.O_RDWR)
 	if errors.Is(err, iofs.ErrNotExist) {
@@ -94,7 +95,8 @@ func (d *dir) Link(old, path string) error {
 
 func (d *dir) Rename(old, path string) error { return d.between("rename", old, path, unix.Renameat) }
 
-// between is change for an operation on two paths.
+// between is like dir.change, for an operation on two paths, such as a rename. call gets a descriptor and a relative
+// name for each.
 func (d *dir) between(op, old, path string, call func(oldBase int, oldName string, base int, name string) error) error {
 	return d.change(op, old, func(oldBase int, oldName string) error {
 		return d.at("to", path, func(base int, name string) error { return call(oldBase, oldName, base, name) })

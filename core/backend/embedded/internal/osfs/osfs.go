@@ -29,16 +29,17 @@ var Default vfs.FS = &fs{vfs.Default}
 // ErrReplaced says that a path no longer names the file that was opened through it.
 var ErrReplaced = errors.New("is no longer the one that the gateway has opened")
 
-// Dir is a file system whose paths lead into the directory that Open has found, whatever becomes of its
-// name. Once one of its lock files has been removed or replaced, it changes no name and opens no file
-// for writing.
+// Dir is a file system whose paths always lead into the directory that Open has opened, even if that is later renamed
+// or mounted over. Once one of its lock files has been removed or replaced, another process may own the directory.
+// Dir then refuses to create, rename or remove files, and to open them for writing.
 type Dir interface {
 	vfs.FS
 	io.Closer
-	// Hold does for a subdirectory, which may be a symbolic link or a mount point, what Open has done
-	// for the directory. If the process runs as root, new files get the owner of the first that is held.
+	// Hold keeps a subdirectory open, so that its paths stay in it too. It may be a symbolic link or a mount point.
+	// If the process runs as root, new files get the owner of the first subdirectory that was held.
 	Hold(path string) error
-	// Check returns ErrReplaced or fs.ErrNotExist if a path has lost the directory or lock that it named.
+	// Check returns ErrReplaced or fs.ErrNotExist if the directory, a held subdirectory or a lock file is no longer
+	// at its path.
 	Check() error
 	// SyncTrees makes directories durable, with all that they contain and the directories above them.
 	SyncTrees(paths ...string) error

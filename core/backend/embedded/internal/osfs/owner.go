@@ -8,9 +8,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// A store belongs to the gateway's user, but operators run commands on it as root. The model for all of
-// its files is a subdirectory that the gateway has created: the directory above may be a mount point
-// or that of a backup, and so belong to root.
+// A store belongs to the gateway's user, but operators run commands on it as root. Files that root creates must then
+// be given to that user. The user is taken from the "model", a subdirectory that the gateway has created. The data
+// directory itself would not do: it may be a mount point or part of a backup, and so belong to root.
 
 func (d *dir) modelDirectory() *unix.Stat_t {
 	d.mu.RLock()

@@ -2,7 +2,8 @@
 
 package osfs
 
-// bookkeeping is more than the blocks with which a file system rounds up and maps a segment.
+// bookkeeping is how much space beyond its size a file may take without counting as preallocated. It exceeds what a
+// file system needs to round a segment up to whole blocks, and to map those.
 const bookkeeping = 64 << 10
 
 func (d *dir) Reserved(path string) int64 {

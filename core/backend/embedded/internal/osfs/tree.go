@@ -12,13 +12,13 @@ import (
 )
 
 const (
-	// fewFiles is the largest number of files that are synced one by one, if their whole file system can
-	// be synced instead. Each sync of a file may flush the device's cache, even if the file is stored
-	// already. That of a file system does so once, but also waits for what other programs have written.
+	// fewFiles is the largest number of files that are synced one by one, if their whole file system can be synced
+	// instead. Each sync of a file may flush the device's cache, even if the file is stored already. A sync of the
+	// whole file system flushes it only once, but also waits for what other programs have written.
 	fewFiles = 256
 	// concurrentSyncs lets syncs share commits of the journal and flushes of the cache.
 	concurrentSyncs = 16
-	// maxDepth is that of a segment below the directory of all topics.
+	// maxDepth is how deep a segment file lies below the directory of all topics.
 	maxDepth = 2
 )
 
@@ -62,7 +62,8 @@ func (d *dir) syncTrees(paths []string, syncFile, syncAll func(fd int) error) er
 	var syncs errgroup.Group
 	syncs.SetLimit(concurrentSyncs)
 	for _, files := range byDevice {
-		// If the file system's sync fails, only those of the files tell whether the store is affected.
+		// If the sync of the whole file system fails, the cause may be another program's file. So fall back to
+		// syncing the store's files one by one.
 		if len(files) > fewFiles && d.syncWith(files[0], ".", syncAll) == nil {
 			continue
 		}

@@ -46,8 +46,8 @@ func (p *Log) Append(b *record.Batch, guard backend.Guard, earlierInFlight bool)
 	return p.appendBatch(b, now)
 }
 
-// AppendAt appends a batch if the log ends at end. Otherwise it returns the sync after which the
-// caller can read the records that came first.
+// AppendAt appends a batch only if the log end offset is end. Otherwise it returns an error, together with the sync
+// that the caller must wait for before it can read the records that were appended first.
 func (p *Log) AppendAt(b *record.Batch, end int64) (backend.Appended, durability.Waiter) {
 	p.w.Lock()
 	defer p.w.Unlock()
@@ -274,7 +274,8 @@ func (p *Log) roll(old segment.Segment, now int64) (segment.Segment, error) {
 	return seg, nil
 }
 
-// ProbeWrite creates a file beside the partition's segments, as the append after a failed one does.
+// ProbeWrite tests whether the partition could take an append again. An append that follows a failed one starts a new
+// segment, so the test creates and writes a file in the topic's directory.
 func (p *Log) ProbeWrite() error {
 	p.w.Lock() // keeps the topic from being deleted
 	defer p.w.Unlock()

@@ -45,8 +45,8 @@ func NewCheckpointer(meta *kv.DB, mode durability.Mode, wake watch.Watcher) *Che
 	return &Checkpointer{meta: meta, mode: mode, wake: wake}
 }
 
-// Pause holds off checkpoints, and other callers of Pause, until Resume. Whoever removes segments from a
-// log needs it, because a checkpoint would write their keys again.
+// Pause holds off checkpoints, and other callers of Pause, until Resume. Code that removes segments from a log must
+// call it, because a concurrent checkpoint would write their keys again.
 func (c *Checkpointer) Pause() { c.saving.Lock() }
 
 // Resume follows Pause.

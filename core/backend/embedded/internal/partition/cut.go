@@ -16,8 +16,8 @@ type logEnd struct {
 	last     volume.KeptFile
 }
 
-// Cut returns the files of logs as they were at one instant, and how long it has stopped the logs for that.
-// It calls atInstant while all are stopped, so that must do no I/O. The caller has paused the checkpoints,
+// Cut returns the files of logs as they were at one instant, and how long it has stopped the logs for that. It calls
+// atInstant while all logs are stopped, so atInstant must do no I/O. The caller must have paused the checkpoints,
 // which keeps the segments in their logs. Cut fails if a partition is offline.
 //
 // Stopping one log at a time would not do. A client could append to a log that Cut has passed, and after

@@ -76,7 +76,8 @@ type Log struct {
 type CompactionState struct {
 	Below    int64 // the log is compacted below this offset
 	Disabled bool  // the log has a batch that compaction cannot read
-	// Examined is the offset below which the size limit expects nothing more of compaction. Any goroutine may read it.
+	// Examined is the offset below which compaction has freed all that it can for now, so that the size limit need
+	// not wait for it. Unlike Below, it also passes records that could not be compacted. Any goroutine may read it.
 	Examined atomic.Int64
 }
 
@@ -105,15 +106,15 @@ func (p *Log) Err() error {
 	return p.failure
 }
 
-// Status returns the offsets and the last segment. They are valid even with the error, which is Err's.
+// Status returns the offsets and the last segment. It also returns the result of Err, and the status is valid even if
+// that is not nil.
 func (p *Log) Status() (segment.Status, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.list.Status(), p.failure
 }
 
-// LostStart returns the loss of the log's first records, unless it is accepted. It is valid even with the
-// error, which is Err's.
+// LostStart returns the loss of the log's first records, unless it is accepted. The error is as for Status.
 func (p *Log) LostStart() (schema.LostStart, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -132,8 +132,9 @@ func (p *Log) ExpireProducers(now int64) {
 	}
 }
 
-// DropOldest deletes as many leading segments as count returns, which must be wholly visible. No append
-// comes between the two, and count must not keep its argument. It also retries the deletions that have failed earlier.
+// DropOldest calls count with the log, and deletes that many leading segments, which must be wholly visible. No
+// append happens between the call and the deletion. count must not keep its argument. DropOldest also retries the
+// deletions that have failed earlier.
 func (p *Log) DropOldest(count func(segment.Snapshot) int) error {
 	p.deps.Checkpoints.Pause()
 	defer p.deps.Checkpoints.Resume()
@@ -236,7 +237,8 @@ func (p *Log) Compactable() (Compactable, error) {
 	}, nil
 }
 
-// CheckpointProducers saves a checkpoint, and then calls use, during which the producers are as it has them.
+// CheckpointProducers saves a checkpoint, and then calls use. Appends wait until use returns, so the producers in
+// memory equal those in the checkpoint.
 func (p *Log) CheckpointProducers(use func(*producers.State) error) error {
 	p.deps.Checkpoints.Pause()
 	defer p.deps.Checkpoints.Resume()
@@ -252,8 +254,9 @@ func (p *Log) CheckpointProducers(use func(*producers.State) error) error {
 	return use(p.producers)
 }
 
-// Replace puts rewritten segments in the place of a group, as the metadata already says. Reads in
-// progress finish on the old files. Checkpoints have been paused since Snapshot.CanReplace was true.
+// Replace puts rewritten segments in the place of a group, after the caller has made that change in the metadata.
+// Reads in progress finish on the old files. The caller must have kept the checkpoints paused since it checked
+// Snapshot.CanReplace.
 func (p *Log) Replace(group []segment.Segment, with ...segment.Segment) {
 	if with[0].Base > group[0].Base { // the log start offset advances
 		p.w.Lock()
@@ -271,7 +274,7 @@ func (p *Log) Replace(group []segment.Segment, with ...segment.Segment) {
 
 // ReleaseReserved gives back the space that some of the log's files take beyond their ends.
 func (p *Log) ReleaseReserved(files []*segment.File) error {
-	p.w.Lock() // an append would be cut off
+	p.w.Lock() // the truncation would cut off a concurrent append
 	defer p.w.Unlock()
 	for _, f := range files {
 		if err := p.deps.Dir.FS.ReleaseReserved(f.Name); err != nil {

@@ -10,9 +10,10 @@ import (
 // MaxLoaded is the number of producers' keys that all partitions together keep in memory. Each takes about 200 bytes.
 const MaxLoaded = 250_000
 
-// Budget counts the keys that the partitions have read since they were last unloaded. Unloading all
-// of them at once costs an active producer one more read, and happens only after as many other reads.
-// It is safe for concurrent use.
+// Budget limits the producers that all partitions together cache in memory. It counts the keys that they have read
+// from the metadata. At the limit, all of them are unloaded at once, and the count starts again. That is cheap: an
+// active producer needs only one more read each time the whole store has read as many keys as the limit. It is safe
+// for concurrent use.
 type Budget struct {
 	limit int
 	wake  watch.Watcher

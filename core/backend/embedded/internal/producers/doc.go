@@ -9,10 +9,10 @@
 // store has read as many as its Budget allows. So the limit forgets no producer, and no client notices it.
 // Only transactions in progress must stay in memory.
 //
-// A partition forgets the producers that have been idle longest beyond producerstate.Max in memory, and as
-// many that are only stored.
+// Separately, each partition keeps at most producerstate.Max producers in memory, and as many again that are only in
+// the metadata. Beyond that, it forgets those that have been idle longest.
 //
-// If the log start offset passes an open transaction, that stays open, and the last stable offset equals
-// the log start offset. An aborted one takes 32 bytes of memory until its marker is deleted or its
-// records are compacted.
+// If the log start offset passes an open transaction, the transaction stays open, and the last stable offset equals
+// the log start offset. An aborted transaction takes 32 bytes of memory until its marker is deleted or its records
+// are compacted.
 package producers

@@ -10,8 +10,10 @@ import (
 // ones. Each is stored under schema.KeyFinished, and a checkpoint lists only the open transactions under
 // schema.KeyTransactions.
 //
-// Releases up to 0.7.0 list both there, and ignore schema.KeyFinished. This file converts between the two.
-// After a crash they miss the finished producers, as if those had expired.
+// Releases up to 0.7.0 list the finished producers under schema.KeyTransactions too, and ignore schema.KeyFinished.
+// This file converts between the two forms: AdoptFinished at a start, and ListFinished at a clean shutdown. After a
+// crash there has been no such conversion, so an old release would miss the finished producers, as if they had
+// expired.
 
 // conversionBatchBytes is how large a batch of a conversion grows before it is committed.
 const conversionBatchBytes = 1 << 20
@@ -51,7 +53,8 @@ func AdoptFinished(meta *kv.DB, last schema.Process) error {
 	if err != nil || !found {
 		return err
 	}
-	// Recovery's checkpoints drop the lists, so a second attempt must not start over.
+	// Record the conversion now. Recovery's checkpoints drop the finished producers from the old lists, so a repeated
+	// conversion would delete their keys and find nothing to replace them with.
 	last.FinishedKeys = true
 	return meta.Set(schema.PlainKey(schema.KeyLastProcess), last.Encode(), kv.Buffered)
 }

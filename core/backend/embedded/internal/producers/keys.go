@@ -12,8 +12,9 @@ import (
 	"github.com/iggykafka/gateway/core/backend/producerstate"
 )
 
-// keys tracks a partition's keys of one kind, of which each producer has one. For the IDs in either
-// set, memory has the truth, which may be that the producer is unknown. For all others, the metadata has it.
+// keys tracks which of a partition's producers are cached in memory. Each producer has one metadata key of the given
+// kind. For a producer ID in read or changed, the state in memory is the current one, even if it says that the
+// producer is unknown. Any other producer is "only stored": its state is in the metadata.
 type keys struct {
 	*Deps
 	id   schema.Partition
@@ -21,7 +22,8 @@ type keys struct {
 
 	read    map[int64]struct{}
 	changed map[int64]struct{} // the next checkpoint writes or deletes these
-	// sweepAfter is the time, in ms, until which no producer expires that is only stored.
+	// sweepAfter is the earliest time, in ms, at which a producer that is only stored can expire. sweep does nothing
+	// until then.
 	sweepAfter int64
 }
 
@@ -41,7 +43,7 @@ func withID(set map[int64]struct{}, id int64) map[int64]struct{} {
 	return set
 }
 
-// load passes a producer's stored value, if there is one, to put, unless memory has the truth.
+// load passes a producer's stored value, if there is one, to put, unless the producer is already in memory.
 func (k *keys) load(id int64, put func(value []byte) error) error {
 	if k.inMemory(id) {
 		return nil
@@ -79,7 +81,7 @@ func (k *keys) save(b *kv.Batch, encode func(id int64) []byte) {
 	k.changed = nil
 }
 
-// unload follows the commit of all changes, when the owner drops its producers.
+// unload is called when the owner drops its producers from memory, after all changes have been committed.
 func (k *keys) unload() {
 	k.read = nil
 	k.changed = nil // guards change producers even where no transaction is saved

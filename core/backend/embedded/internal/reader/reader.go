@@ -1,7 +1,7 @@
 // Package reader finds and reads a partition's batches: by offset, by timestamp and by leader epoch.
 //
-// It takes none of the partition's locks. It works on copies of segments, and reads only the bytes that
-// were visible in them. If retention or compaction has removed a segment meanwhile, it looks again.
+// It holds none of the partition's locks while it reads. It works on copies of segments, and reads only the bytes
+// that were visible in them. If retention or compaction has removed a segment meanwhile, it looks again.
 //
 // Batch headers are always checked. CRCs are checked for batches from before the store was opened, and
 // after any sign of damage; the others are left to the client. Damage fails only the reads of its own offsets.

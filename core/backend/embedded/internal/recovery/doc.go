@@ -57,8 +57,8 @@
 //
 // # Damage that looks like a crash
 //
-//   - The shared log can lose its last group, or a ninth of a file, before its witness knows
-//     of them. So can a last group with a sector of zeros be damaged. Only a checkpoint or a
+//   - The shared log can lose its last group, or a ninth of a file, unnoticed, because its witness lags
+//     (wal/witness.go). Damage that zeroes a sector of the last group is missed too. Only a checkpoint or a
 //     committed offset (commits.go) that covers those records then shows the loss.
 //   - In a segment that is rescanned after a power failure, or in a live copy, a damaged
 //     batch above the durable offset counts as lost pages if it has a sector of zeros.

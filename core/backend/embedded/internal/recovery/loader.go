@@ -51,7 +51,7 @@ type Loader struct {
 	unrecovered bool
 	// worthRereading is set if a partition could not be read because of an error that may pass.
 	worthRereading bool
-	// withTornFiles are the partitions that have something for quarantineTorn.
+	// withTornFiles are the partitions with torn files (torn.go), which LoadAll moves to the quarantine at its end.
 	withTornFiles []*storedPartition
 }
 
@@ -93,7 +93,9 @@ func (l *Loader) LoadAll(ctx context.Context) error {
 	if err := l.Identity.BeginEpoch(l.Meta, l.Topics.All(), l.Now); err != nil {
 		return l.Dir.Unreadable(err)
 	}
-	// Mark the shared log before its first entry, so that a copy of the running store has the mark too.
+	// Record this start. If the shared log is in use, the same commit raises the layout version, which makes earlier
+	// releases refuse the store. That must happen before the log's first entry, so that a copy of the running store
+	// that has entries also has that version.
 	process := schema.Process{FinishedKeys: true, Witnesses: true}
 	if !l.unrecovered {
 		process.Boot = l.BootID()
@@ -212,12 +214,14 @@ func (l *Loader) recoverAll(ctx context.Context, all map[backend.Partition]*stor
 	work.SetLimit(max(volume.ConcurrentSyncs, runtime.NumCPU())) // after a crash, each waits mostly for the volume
 	var changed []*partition.Log
 	for _, stored := range all {
-		// A process can die before it records a failed sync, so assume one wherever syncs are promised.
+		// suspect means that the page cache may hold bytes that the volume lacks, after a failed sync. A process can
+		// die before it records such a failure, so assume one after any unclean stop if the partition promises syncs.
 		suspect := syncFailed || !last.Clean && (allSynced || stored.p.Topic.FlushConfig().Flushes())
 		r := &recovery{
 			Deps: &l.Deps, storedPartition: stored, visibleIsDurable: allSynced,
 			cleanShutdown: last.Clean, cacheTrusted: sameBoot && !suspect,
-			// Without storage.sync, a failed store relies on no sync, and changes nothing on disk.
+			// Skip the write-back if the metadata store has failed and storage.sync is off. Such a store relies on no
+			// sync, and changes nothing on disk.
 			writesBack: suspect && (allSynced || l.Meta.Failure() == nil),
 		}
 		work.Go(func() error {

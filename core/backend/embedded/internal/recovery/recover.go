@@ -19,7 +19,7 @@ import (
 type recovery struct {
 	*Deps
 	*storedPartition
-	// visibleIsDurable is that of the store's durability.Mode.
+	// visibleIsDurable is set with storage.sync, where readers see only synced records; see durability.Mode.
 	visibleIsDurable bool
 	// cleanShutdown is set if the previous process shut down cleanly.
 	cleanShutdown bool
@@ -185,9 +185,10 @@ func (r *recovery) buildSegments() error {
 	return nil
 }
 
-// nextBase returns the base offset of the file that bounds the offsets of the chosen file i, or math.MaxInt64.
-// Empty files are skipped, because a failed roll can leave one behind. So are the segment's own pieces: the
-// later ones may not have been written yet, and their records would be lost if it ended at the first.
+// nextBase returns the base offset of the file that bounds the offsets of the chosen file i, or math.MaxInt64. Empty
+// files are skipped, because a failed roll can leave one behind. So are the pieces into which the size limit was
+// splitting the segment. The later pieces may not have been written yet, so ending the segment at the first piece
+// would lose records.
 func (r *recovery) nextBase(i int, lengths []int64) int64 {
 	for k := i + 1; k < len(lengths); k++ {
 		if lengths[k] > 0 && !r.mayBePiece(r.chosenBases[k], r.chosenBases[i]) {
@@ -197,9 +198,9 @@ func (r *recovery) nextBase(i int, lengths []int64) int64 {
 	return math.MaxInt64
 }
 
-// mayBePiece reports whether the size limit may have copied a file out of an earlier one. A piece has the next
-// generation, and a base offset that the metadata does not know. Without metadata, it could as well be a
-// repaired segment.
+// mayBePiece reports whether the file at the offset base may be a piece that the size limit has copied out of the
+// file at the offset of. A piece has the next generation, and a base offset that the metadata does not know. If the
+// metadata names no active segment, the result is false, because such a file could as well be a repaired segment.
 func (r *recovery) mayBePiece(base, of int64) bool {
 	_, sealed := r.sealed[base]
 	unknown := r.state.Active >= 0 && base != r.state.Active && !sealed
@@ -307,9 +308,10 @@ func (r *recovery) finish() error {
 	if err := r.correctSegmentMetadata(b); err != nil {
 		return err
 	}
-	// This batch erases the last trace of a missing segment, and precedes the checkpoint with the new start.
+	// Store the loss of the log's first records in this batch. It erases the last trace of a missing segment, so
+	// after a crash the next recovery could not find that loss again.
 	b.Change(r.p.ID().Key(schema.KeyLostStart), r.lostStart.Encode())
-	if r.offsets.Start < min(r.state.Start, r.p.Compaction.Below) { // later records may supersede those that are back
+	if r.offsets.Start < min(r.state.Start, r.p.Compaction.Below) { // restored files are back; later records may supersede theirs
 		r.restartCompaction(b)
 	}
 	status := segment.Status{Offsets: r.offsets}

@@ -48,7 +48,9 @@ func (r *recovery) scan(g *segment.Segment, length, nextBase int64) (err error) 
 		}
 		if bad != nil {
 			if b.Bytes != nil && r.Dir.SharedLogDamaged {
-				// The replay has synced these bytes. They are the hole of a damaged entry, and b was acknowledged.
+				// Verify or Repair has replayed a damaged shared log. These invalid bytes are the hole where a
+				// damaged entry belongs, and the batch b after them was acknowledged. Count them as synced, so that
+				// they are treated as damage and b is kept. As lost pages, they would end the segment before b.
 				r.offsets.SyncedBelow = max(r.offsets.SyncedBelow, bad.Next)
 			}
 			pagesLost, err := r.looksLikeLostPages(in, g, bad)

@@ -11,9 +11,10 @@ import (
 // This file finds the records that are missing at a log's start.
 //
 // Retention, DeleteRecords and the size limit all store a log's new start before they delete a file, and compaction
-// never moves it. So a log whose files begin later than its metadata says has lost records. Clients cannot tell that
-// from retention, and a replica would delete its copies. The next checkpoint stores the later start, so the loss has
-// a key of its own, which stays until the files are back or an operator accepts it.
+// never moves it. So if a log's files begin later than its metadata says, it has lost records. That must be reported,
+// because clients cannot tell it from retention, and a replica would delete its own copies. The next checkpoint
+// stores the later start, which erases the evidence. The loss therefore gets a key of its own, which stays until the
+// files are back or an operator accepts the loss.
 
 // startFacts are what is known of where a log begins.
 type startFacts struct {
@@ -25,7 +26,9 @@ type startFacts struct {
 	head int64
 }
 
-// lost returns the loss that is to be reported from now on.
+// lost returns the loss that is to be reported from now on. It shrinks the earlier loss if files have been restored,
+// and extends it if more are missing. For example, after a loss of the offsets 0 to 99, a first file at offset 40
+// leaves 0 to 39, and one at offset 150 makes it 0 to 149.
 func (f startFacts) lost() schema.LostStart {
 	lost := f.reported
 	if f.head < lost.To { // files are back
@@ -50,7 +53,8 @@ func (f *storedPartition) expectedStart() int64 {
 	if f.state != nil {
 		start = max(start, f.state.Start)
 	}
-	// The size limit stores the pieces of a first segment before the checkpoint that has their start.
+	// After a split by the size limit, the metadata lists the new first segment before a checkpoint has its start
+	// offset.
 	if bases := f.recordedBases(); len(bases) > 0 {
 		start = max(start, bases[0])
 	}

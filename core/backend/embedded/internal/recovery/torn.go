@@ -8,8 +8,8 @@ import (
 	"github.com/iggykafka/gateway/core/backend/embedded/internal/storeerr"
 )
 
-// A torn file has bytes, but no record. It can hold values that are erased later, so it belongs in the quarantine,
-// which is the one place that an operator has to clear.
+// A torn file has bytes, but no record. Those bytes can include values that compaction is meant to erase later. So
+// the file is moved to the quarantine, which is then the only place that an operator has to clear.
 //
 // It gets there in two steps. Recovery renames it in its directory, which needs no space and frees the segment's
 // name. Only once the partition's new checkpoint is durable does it move on. Until then the metadata names the

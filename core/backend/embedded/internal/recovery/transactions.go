@@ -73,7 +73,8 @@ func (r *recovery) recoverTransactions() (changed bool, _ error) {
 	if err != nil {
 		return false, err
 	}
-	// The lost offsets from first up to next may have had markers that the saved index lacks.
+	// lost is called for the lost offsets from first up to next. Unless the saved index covers them, they may have
+	// had markers that it lacks, so the transactions that are open there are in doubt.
 	lost := func(first, next int64) {
 		if next <= covered {
 			return

@@ -43,8 +43,8 @@ const (
 // Metadata corrects or rebuilds the metadata of a store that is not open.
 type Metadata struct{ kv.Opener }
 
-// Plan checks the metadata, and returns nil if it is intact. If it is damaged, plan reports a
-// Problem and returns an in-memory file system with a repaired copy of the metadata directory.
+// Plan checks the metadata, and returns nil if it is intact. If it is damaged, Plan reports a Problem and returns an
+// in-memory file system with a repaired copy of the metadata directory.
 func (r Metadata) Plan() (*volume.FS, error) {
 	dir := r.Dir.Join(volume.MetaDir)
 	readErr := r.ReadAll(r.Dir.FS)

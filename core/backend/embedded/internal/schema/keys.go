@@ -19,7 +19,7 @@ import (
 // has the encodings of most values. A segment's "generation" counts the rewrites of its file.
 const (
 	KeyFormat         = 'f' // → version of the store's format
-	KeyLastingLayout  = 'w' // → that version apart from the shared log, while KeyFormat marks one
+	KeyLastingLayout  = 'w' // → the version to return to, while KeyFormat is LayoutSharedLog
 	KeyCluster        = 'c' // → cluster id
 	KeyNextProducerID = 'n' // → first producer id that releases up to 0.5.0 have not reserved
 	KeyLastProcess    = 'm' // → Process: the last process's boot ID, and whether it shut down cleanly

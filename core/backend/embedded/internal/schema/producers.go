@@ -51,7 +51,7 @@ func DecodeProducer(id int64, b []byte) (*producerstate.Producer, error) {
 // EncodeFinished returns the value of KeyFinished for a producer that txnindex has encoded.
 func EncodeFinished(producer []byte) []byte { return slices.Concat([]byte{valueVersion}, producer) }
 
-// DecodeFinished returns a part of a stored value.
+// DecodeFinished is the reverse of EncodeFinished. The result points into value.
 func DecodeFinished(value []byte) (producer []byte, _ error) {
 	if len(value) < 1 || value[0] != valueVersion {
 		return nil, ErrBadValue
@@ -59,10 +59,9 @@ func DecodeFinished(value []byte) (producer []byte, _ error) {
 	return value[1:], nil
 }
 
-// RewindPoint says how far back recovery must read to find all open transactions. It records two
-// offsets at one moment: the log end offset ("end"), and the first offset of the oldest open
-// transaction ("from"). If the recovered log still reaches "end", then every transaction that is
-// open in it began at or after "from".
+// RewindPoint says how far back recovery must read to find all open transactions. It records two offsets at one
+// moment: the log end offset (End), and the first offset of the oldest open transaction (From). If the recovered log
+// still reaches End, then every transaction that is open in it began at or after From.
 type RewindPoint struct{ End, From int64 }
 
 // TxnCheckpoint is a partition's transaction index as it is saved in the metadata store.
@@ -82,7 +81,7 @@ func (v TxnCheckpoint) Encode() []byte {
 	return append(AppendNumbers(nil, v.Next, v.Trimmed, v.Rewind.End, v.Rewind.From), v.Producers...)
 }
 
-// DecodeTxnCheckpoint parses a stored value, of which Producers is a part. The aborted transactions are
+// DecodeTxnCheckpoint parses a stored value. The result's Producers points into b. The aborted transactions are
 // loaded separately.
 func DecodeTxnCheckpoint(b []byte) (*TxnCheckpoint, error) {
 	n := min(len(b), 1+4*8)

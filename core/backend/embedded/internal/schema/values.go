@@ -79,8 +79,8 @@ func DecodeCheckpoint(b []byte) (v Checkpoint, err error) {
 	return v, err
 }
 
-// Extent describes a segment from its beginning up to the end of a batch. That of a whole sealed
-// segment is stored.
+// Extent describes a segment from its beginning up to the end of a batch. For a sealed segment, the metadata stores
+// the Extent of the whole segment.
 type Extent struct {
 	Next    int64 // offset after its last record
 	Size    int64 // valid length in bytes
@@ -248,8 +248,8 @@ type Process struct {
 	Clean bool   `json:"clean"` // all data was synced before the store closed
 	// FinishedKeys says that the keys of KeyFinished are up to date. Releases that ignore them drop this field.
 	FinishedKeys bool `json:"finished_keys,omitempty"`
-	// Witnesses says that those of the shared log can be believed. A clean shutdown drops this field,
-	// and so do releases that delete the log's files without their witnesses.
+	// Witnesses says that the shared log's witness files (wal/witness.go) can be believed. A clean shutdown drops
+	// this field, and so do releases that delete the log's files without their witnesses.
 	Witnesses bool `json:"witnesses,omitempty"`
 	// Restored says that the store comes from a backup of that process, which has all of its writes. A start drops this field.
 	Restored bool `json:"restored,omitempty"`

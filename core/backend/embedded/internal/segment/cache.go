@@ -71,8 +71,8 @@ func (c *Cache) Append(s *File, b []byte, position int64) (attempted bool, _ err
 	return true, err
 }
 
-// HasWritten reports whether all appends from a position on went through this handle. Only then is its
-// sync certain to report that one of them was lost.
+// HasWritten reports whether all appends from a position on went through this handle. Only then is a sync of this
+// handle certain to report a lost write: the kernel may forget the error while nobody has the file open.
 func (h *Handle) HasWritten(from int64) bool {
 	first := h.firstAppend.Load()
 	return first != nil && *first <= from

@@ -8,13 +8,13 @@ import (
 	"github.com/iggykafka/gateway/core/record"
 )
 
-// Offsets are the marks in a log. None of them ever decreases, and Start <= HighWatermark <= Next.
+// Offsets are the offsets that describe a log. None of them ever decreases, and Start <= HighWatermark <= Next.
 type Offsets struct {
 	Start         int64 // the log start offset
 	HighWatermark int64 // readers see the offsets below it
 	Next          int64 // offset of the next record that is written
-	// SyncedBelow is an offset below which all records survive a power failure, in their segments or
-	// in the shared log. More may.
+	// SyncedBelow is an offset below which all records survive a power failure, in their segments or in the shared
+	// log. Later records may be durable too.
 	SyncedBelow int64
 }
 
@@ -53,7 +53,8 @@ type List struct {
 	cursors  *cursors // nil until the first read
 }
 
-// part is the bytes of a segment from a position up to the end of an extent.
+// part is a range of a segment's bytes that may be shown, but follows bytes that are still hidden. That happens if a
+// small batch is committed to the shared log while the large batch before it is still being synced.
 type part struct {
 	from int64
 	to   schema.Extent
@@ -177,8 +178,8 @@ func (l *List) MarkSynced(from, to int64) {
 	}
 }
 
-// MoveStart advances the log start offset, which must not pass the high watermark.
-// It writes nothing unless the offset advances, because only then does the owner lock out all callers of Start.
+// MoveStart advances the log start offset, which must not pass the high watermark. It must not even assign to the
+// field unless the offset advances: only in that case does the owner hold all the locks under which Start is called.
 func (l *List) MoveStart(offset int64) {
 	if offset > l.offsets.Start {
 		l.offsets.Start = offset

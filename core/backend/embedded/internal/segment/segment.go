@@ -32,8 +32,9 @@ type Segment struct {
 	VisibleMaxTime int64 // the largest timestamp in them
 	// Written is when the store wrote the last batch, in Unix ms. It is not stored: recovery takes the file's time.
 	Written int64
-	// SplitAt is, for a piece of a segment, its base offset less that segment's, under which the shared log
-	// may still have its records. It is not stored, because a start empties the shared log.
+	// SplitAt is set for a piece, which the size limit has copied out of a larger segment. It is the piece's base
+	// offset minus that of the original segment. The shared log may still have the piece's records under the
+	// original's base offset. SplitAt is not stored, because a start empties the shared log.
 	SplitAt int64
 	// SizeAtOpen is the number of bytes that were already in the file when the store opened. Reads
 	// check the CRCs of those batches, which may have been damaged since they were written.

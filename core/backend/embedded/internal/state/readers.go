@@ -11,15 +11,16 @@ import (
 	"github.com/iggykafka/gateway/core/backend/embedded/internal/schema"
 )
 
-// Offsets are stored by group, so a topic's deletion needs an index to find its own. That index is
-// only in memory, and a store that deletes no topic does not pay for it: the first deletion builds it.
+// Offsets are stored by group, so the deletion of a topic needs an index to find the groups that have offsets for it:
+// the topic's readers. That index is only in memory. The first deletion builds it, so a store that deletes no topic
+// does not pay for it.
 
 // readersSlack is how many entries commits may add to the index, besides as many as it began with.
 const readersSlack = 50_000
 
-// readers has, for each topic, all groups with offsets for it. It also has groups whose offsets have
-// been deleted since. To bound those, it is dropped when it has doubled, and the next deletion builds
-// it again. The zero value is not built. It is safe for concurrent use.
+// readers has, for each topic, all groups with offsets for it. A group stays listed after its offsets are deleted. To
+// bound such stale entries, the index is dropped once it has doubled in size, and the next deletion builds it again.
+// The zero value is not built. It is safe for concurrent use.
 type readers struct {
 	mu      sync.Mutex
 	byTopic map[uuid.UUID]map[string]struct{} // nil unless it is built, or being built
@@ -27,7 +28,8 @@ type readers struct {
 	limit   int                               // of size; 0 unless it is built
 }
 
-// committed follows each commit. One that precedes a build is in the metadata, where the build finds it.
+// committed is called after each commit, and adds it to the index. If there is no index yet, it does nothing, because
+// a later build finds the commit in the metadata.
 func (r *readers) committed(group string, commits []backend.Commit) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -107,7 +109,8 @@ func topicOffsetsPrefix(group string, topic uuid.UUID) []byte {
 	return append(schema.GroupOffsetsPrefix(group), topic[:]...)
 }
 
-// IndexTopics does the part of DeleteTopic for which commits need not wait. Calls of the two must not overlap.
+// IndexTopics builds the index that DeleteTopic needs, while commits go on. Call it first, so that commits are
+// blocked only briefly for DeleteTopic. Calls of the two must not overlap.
 func (o *Offsets) IndexTopics() error { return o.readers.build(o.meta) }
 
 // DeleteTopic adds to a batch the deletion of all groups' offsets for a topic. No commit may be in flight.

@@ -5,7 +5,7 @@
 //
 //   - A change of a topic is synced before it is published, whatever storage.sync says.
 //   - No key of a topic is written after its deletion, and nothing from a mirror's source after its
-//     promotion. Such writers pause the checkpoints or pin the table, and those two changes wait for them.
+//     promotion. Such writers pause the checkpoints or call Table.Pin, and a deletion or a promotion waits for them.
 package topics
 
 import (

@@ -60,7 +60,7 @@ type Dir struct {
 	// problems collects what recovery finds for the offline tools Verify and Repair. It is nil in a
 	// running gateway.
 	problems *problemList
-	// SharedLogDamaged is set if one of them is damage to the shared write-ahead log.
+	// SharedLogDamaged is set if one of those problems is damage to the shared write-ahead log.
 	SharedLogDamaged bool
 }
 

@@ -7,7 +7,7 @@
 //     Pebble's included.
 //   - On the operating system's file system, every path leads into the directory that was locked, even
 //     if storage.dir has come to name another one (lock.go).
-//   - Files may have been copied there a moment ago, so Acquire syncs them, whatever they say (osfs/tree.go).
+//   - Files may have been copied there a moment ago, so Acquire syncs them all (osfs/tree.go).
 //   - A failed sync wraps ErrFsync. Linux then keeps the unwritten pages readable and lets the next
 //     sync succeed, so no caller may retry one without writing the bytes again.
 //   - The file SYNC_FAILED tells the next recovery of such a failure, also in another process.

@@ -87,7 +87,8 @@ func (h *Health) Heartbeat() {
 		}
 		return
 	}
-	// Until its sync, the page is only in memory. An earlier error comes from the file system itself.
+	// A write only reaches the page cache, so a failing device shows up in the sync. An error before the sync
+	// therefore comes from the file system itself.
 	if !errors.Is(err, ErrFsync) {
 		err = mountError{err}
 	}

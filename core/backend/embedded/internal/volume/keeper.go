@@ -20,14 +20,15 @@ const FreeingTime = 2 * time.Second
 // keeperReserve is the free space below which a backup may hold no deleted file.
 const keeperReserve = 256 << 20
 
-// ErrSpaceNeeded is why a backup fails when it has to give way.
+// ErrSpaceNeeded is the error of a backup that was aborted because the store needs the space that it holds.
 var ErrSpaceNeeded = errors.New("the volume is short of space, and needs that of deleted files which the backup has not copied yet: " +
 	"free some space, or write the backup to a faster target")
 
-// Keeper keeps the files that a backup has yet to copy readable. It postpones no deletion, because a name
-// can be used again, and a late deletion would then remove a live segment. Instead, it opens a file just before
-// that is deleted. Such a file is "held": it takes a descriptor and its space until it is copied. If the
-// store needs either, the backup fails.
+// Keeper lets a backup copy segment files that the store deletes in the meantime.
+//
+// It cannot simply postpone the deletions: a file name can be used again, and a late deletion would then remove a
+// live segment. Instead, it opens a file just before the store deletes it. Such a file is "held": it keeps its
+// descriptor and its disk space until the backup has copied it. If the store needs either, the backup is aborted.
 type Keeper struct {
 	fs *FS
 	// reading keeps an abort from closing a file during a read. It is taken after mu.
@@ -54,14 +55,14 @@ type Backup struct {
 	Abort func(cause error)
 }
 
-// KeptFile is the beginning of a file, which a backup copies.
+// KeptFile is a file that a backup has to copy. Only its first Size bytes belong to the backup.
 type KeptFile struct {
 	Path    string
 	Size    int64
 	Written int64 // in Unix ms
 
-	file     File  // nil until it is copied or held, and afterwards
-	heldSize int64 // that of the whole file, once it is held
+	file     File  // open only while it is being copied, or is held
+	heldSize int64 // the disk space of the whole file; 0 unless it is held
 }
 
 // Begin keeps files until End. None of them may have been deleted.
@@ -147,7 +148,8 @@ func (k *Keeper) BeforeRemoveAll(dir string) {
 	}
 }
 
-// HeldBytes returns at least the space that would be free without the backup, but is not.
+// HeldBytes returns an upper estimate of the disk space that only the backup keeps in use: that of held files, of
+// held files that the file system may still be freeing, and of the metadata's obsolete files.
 func (k *Keeper) HeldBytes() int64 {
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -180,6 +182,7 @@ func (k *Keeper) stillFreeing() int64 {
 	return k.freeing
 }
 
+// hold opens a file that is about to be deleted, or aborts the backup if it cannot; mu is held.
 func (k *Keeper) hold(f *KeptFile) {
 	if f.Size == 0 || f.heldSize > 0 {
 		return
@@ -208,7 +211,8 @@ func (k *Keeper) open(f *KeptFile) (err error) {
 	return err
 }
 
-// abort frees the files itself, because the backup may be blocked in a write.
+// abort fails the backup, and closes its files at once. It cannot leave that to the backup, which may be blocked in a
+// write.
 func (k *Keeper) abort(cause error) {
 	k.backup.Abort(cause)
 	k.releaseAll()

@@ -48,8 +48,8 @@ func (d *Dir) acquire() error {
 // CanSyncFiles reports whether SyncFiles has an effect, which it has on the file systems of Linux and macOS.
 func (d *Dir) CanSyncFiles() bool { return d.held != nil }
 
-// SyncFiles makes the store's files durable. A checkpoint that says "synced" is true of the original, but
-// not of a copy that is a moment old.
+// SyncFiles makes the store's files durable. The directory may have been copied here a moment ago. Its checkpoints
+// then call records synced that are so far only in the page cache.
 func (d *Dir) SyncFiles() error {
 	if !d.CanSyncFiles() {
 		return nil
@@ -61,7 +61,8 @@ func (d *Dir) SyncFiles() error {
 	return nil
 }
 
-// open creates the directory with TopicsDir, and makes FS stay in it.
+// open creates the directory and its TopicsDir. On the operating system's file system, it also binds FS to the
+// directory's descriptor; see osfs.Dir.
 func (d *Dir) open() error {
 	if d.FS.IsOS() {
 		if err := d.openOnOS(); err != nil && !errors.Is(err, errors.ErrUnsupported) {
@@ -89,7 +90,8 @@ func (d *Dir) openOnOS() error {
 	return nil
 }
 
-// Hold makes FS stay in a subdirectory, if that exists.
+// Hold keeps a subdirectory open, if it exists, so that its paths lead into it even after a rename or a mount; see
+// osfs.Dir.
 func (d *Dir) Hold(name string) error {
 	if d.held == nil {
 		return nil

@@ -11,8 +11,9 @@ import (
 const (
 	// promptWait is more than an SSD or a network volume needs for a sync while it has capacity to spare.
 	promptWait = 10 * time.Millisecond
-	// A slower volume may take as long as promptSyncs of its fastest syncs of a page. The sync of a file that has
-	// grown takes several operations. maxPromptWait applies if the volume was already busy during all of those.
+	// On a slower volume, a wait is overdue only after promptSyncs times its fastest sync of a page, because the sync
+	// of a file that has grown takes several operations. maxPromptWait caps that, in case the volume was already busy
+	// whenever a page's sync was measured.
 	promptSyncs   = 5
 	maxPromptWait = 100 * time.Millisecond
 	// saturationWindow is the time constant of the moving average.
@@ -21,13 +22,13 @@ const (
 	saturatedLevel = 0.75
 )
 
-// Saturation measures how near the volume is to its limit: the share of the recent time in which
-// something had been waiting for it longer than it needs when idle. A device does not report its limit,
-// and is busy all the time long before that, because one shared sync follows another. But only near the
-// limit do its queues stay long. The zero value is ready for use.
+// Saturation measures how near the volume is to its limit. A device does not report that. Its busy time does not show
+// it either: one shared sync follows another, so it is always busy long before its limit. But only near the limit do
+// operations queue for long. So the level is the share of the recent time in which some operation had been waiting
+// for longer than an idle volume would need. The zero value is ready for use.
 type Saturation struct {
 	mu      sync.Mutex
-	waits   list.List     // of the time.Time at which each has begun, oldest first
+	waits   list.List     // the start times of the waits in progress, oldest first
 	prompt  time.Duration // after which a wait is overdue; 0 until calibrate
 	page    PageSyncs
 	level   float64
@@ -78,7 +79,8 @@ func (s *Saturation) Level() (level float64, saturatedFor time.Duration) {
 	return s.level, saturatedFor
 }
 
-// update adds the time since the last call, in which no wait has ended; mu is held.
+// update brings the level up to the present; mu is held. No wait has ended since the last call, so the volume counts
+// as saturated from the moment at which the oldest wait became overdue.
 func (s *Saturation) update() {
 	now := time.Now()
 	overdue := now

@@ -1,9 +1,9 @@
 package volume
 
-// A call of the file system blocks a thread, and keeps a file open, for as long as the volume takes. So
-// each kind of work that requests can multiply has its own limit. It waits for a slot before it opens
-// a file, in the order of arrival, and no kind can keep another from its turn. All other work, such as
-// the shared log's commits and the metadata's writes, runs on a fixed number of goroutines.
+// A call of the file system blocks a thread, and keeps a file open, for as long as the volume takes. So each kind of
+// work that requests can multiply has its own limit. The work waits for a slot of its kind, in the order of arrival,
+// before it opens a file. One kind therefore cannot starve another. All other work, such as the shared log's commits
+// and the metadata's writes, runs on a fixed number of goroutines.
 const (
 	// ConcurrentWrites limits the appends to segments, which normally only reach the page cache.
 	ConcurrentWrites = 16

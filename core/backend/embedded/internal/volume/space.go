@@ -22,7 +22,8 @@ import (
 // can still free space.
 
 const (
-	// MetadataReserve is the free space that records must leave for metadata.
+	// MetadataReserve is the free space that is kept for metadata. Records are rejected once less is free, and the
+	// last batch before that may take up to half of it.
 	MetadataReserve = 32 << 20
 	// deletionReserve is the free space that other metadata must leave for
 	// deletions.
@@ -64,7 +65,8 @@ type growthAlarm struct {
 	watcher   watch.Watcher
 }
 
-// WakeAfter has a watcher woken once more than a number of bytes has been taken. It replaces the previous call.
+// WakeAfter arranges for w to be woken once appends have taken more than the given number of bytes. It replaces the
+// previous arrangement.
 func (s *Space) WakeAfter(bytes int64, w watch.Watcher) {
 	alarm := &growthAlarm{watcher: w}
 	alarm.remaining.Store(bytes)
@@ -90,9 +92,9 @@ func (s *Space) free() (bytes int64, known bool) {
 	return int64(min(usage.AvailBytes, math.MaxInt64)), true
 }
 
-// Measure renews the allowance and returns the free bytes. The allowance is
-// half of the space above the reserve, so measurements become more frequent as
-// the disk fills. It takes back the space that a backup holds, before appends need that.
+// Measure renews the allowance and returns the free bytes. The allowance is half of the space above the reserve, so
+// measurements become more frequent as the disk fills. If little space is left, it aborts a backup that holds deleted
+// files, before appends need their space.
 func (s *Space) Measure() int64 {
 	free := s.renewAllowance()
 	if free < keeperReserve && s.keeper.GiveWay() {
@@ -133,8 +135,9 @@ func (s *Space) ErrBelow(limit int64) error {
 	return fmt.Errorf("%w: less than %d MiB free in %s", backend.ErrStorage, limit>>20, s.dir)
 }
 
-// Take deducts a batch of the given size from the allowance, and measures the free space if the
-// allowance is used up. It returns an error if the batch does not fit.
+// Take deducts a batch of the given size from the allowance, and measures the free space if the allowance is used up.
+// It returns an error if the batch does not fit. A batch fits while MetadataReserve is still free, provided that it
+// leaves half of that. So the last batch may use some of the reserve.
 func (s *Space) Take(size int64) error {
 	if alarm := s.alarm.Load(); alarm != nil && alarm.remaining.Add(-size) < 0 {
 		alarm.watcher.Wake()

@@ -15,8 +15,9 @@ const fullStateSegment = 1 << 20
 // KeepFor names the state topic of a gateway with replica.source.
 func (s *Space) KeepFor(stateTopic string) { s.stateTopic.Store(&stateTopic) }
 
-// NoteTopic takes a topic's configs. Only its mirrors show that a separate process keeps a replica here. That
-// process still writes its state after it has promoted the last one.
+// NoteTopic is called with each topic's configs, and remembers whether the store has had a mirror. If a separate
+// process keeps a replica here, KeepFor is not called, and mirrors are the only sign of that replica. The flag stays
+// set, because the process still writes its state after it has promoted the last mirror.
 func (s *Space) NoteTopic(overrides map[string]string) {
 	if overrides[topicconfig.MirrorSource] != "" {
 		s.hadMirror.Store(true)

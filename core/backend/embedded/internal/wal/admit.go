@@ -10,29 +10,33 @@ import (
 	"github.com/iggykafka/gateway/internal/util/fair"
 )
 
-// Whatever has been written is ahead of every later write, in the log and in the volume's own queue. So
-// producers wait before they write, where the order can be fair, and only a window of their bytes is on its
-// way to the volume. That includes the large appends, which bypass the log but not that queue.
+// This file keeps producers from overloading the volume. Once bytes are written, every later write queues behind
+// them, in the log and in the volume itself, and that order cannot be changed. So producers wait before they write,
+// in a queue whose order is fair. Only a limited number of bytes, the window, is admitted but not yet durable. That
+// includes the large appends, which bypass the log but not the volume's queue.
 
 const (
-	// windowTime is how long the volume should need for a window, unless windowSyncs take longer when it is idle.
+	// The window is about what the volume stores in windowTime. On a slow volume, it is what the volume stores in the
+	// time of windowSyncs idle syncs, if that is longer.
 	windowTime  = 50 * time.Millisecond
 	windowSyncs = 3
 	// minWindow keeps a typical network volume busy.
 	minWindow = 3 << 20
-	// slowWindow lets one commit fill while another is written.
+	// slowWindow is the most to which slow syncs can stretch the window. It lets one commit fill while another is
+	// written.
 	slowWindow = 2 * maxGroup
 	// headroom is what light producers may add to a full window.
 	headroom = 2 << 20
 	// allowance is how many bytes of each smaller size may pass a waiting request.
 	allowance = 8 << 20
-	// writeLapse is how long a permit may keep its room without using it, if the volume could take more.
+	// writeLapse is how long a permit counts towards the window before its bytes are written. After that, other
+	// appends may use its capacity, unless the volume has a backlog anyway.
 	writeLapse = 200 * time.Millisecond
 	// maxPart is the size from which the rest of a request needs another admission.
 	maxPart = 1 << 20
 )
 
-// window measures what the volume has recently completed.
+// window sizes the window from the bytes that the volume has recently made durable.
 type window struct {
 	completed float64 // bytes, which decay exponentially
 	updated   time.Time
@@ -41,8 +45,9 @@ type window struct {
 
 // add counts completed bytes.
 //
-// A volume whose syncs have become slow needs a longer window, or it would store less, which would shrink the
-// window further. But a sync may also be slow because of the window's own bytes, so that has a limit.
+// If syncs become slow, fewer bytes complete. That shrinks the window, so that even fewer complete. To break this
+// cycle, the window is stretched to what the volume stores during two of its latest syncs. But a sync may also be
+// slow because of the window's own bytes, so the stretch ends at slowWindow.
 func (w *window) add(bytes int64, page volume.PageSyncs) {
 	now := time.Now()
 	span := max(windowTime, windowSyncs*page.Fastest).Seconds()
@@ -53,18 +58,18 @@ func (w *window) add(bytes int64, page volume.PageSyncs) {
 
 func (w *window) size() int64 { return max(int64(w.completed), w.stretched, minWindow) }
 
-// Permit is the room of admitted appends. The zero value has none.
+// Permit is the part of the window that some admitted appends hold. The zero value holds none.
 type Permit struct {
 	log    *Log
 	ticket *fair.Ticket
 	place  *fair.Place // nil unless a part of its request has waited
 }
 
-// Written follows the last of the writes. Until then, the room may lapse, because a
+// Written is called after the last of the permit's writes. Until then, the permit may lapse (writeLapse), because a
 // write may wait for its partition or for a new file.
 func (p Permit) Written() { p.ticket.Use() }
 
-// Release follows the syncs, which have made so many bytes durable.
+// Release frees the permit after the syncs. stored is the number of bytes that they have made durable.
 func (p Permit) Release(stored int64) {
 	if p.log != nil {
 		p.log.throttle.stored(stored, p.log.fs.Saturation.PageSyncs())

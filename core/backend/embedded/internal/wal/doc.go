@@ -1,9 +1,10 @@
 // Package wal is the write-ahead log that all partitions of the embedded store share. One sync of it
 // makes the small appends to any number of segment files durable.
 //
-// An entry is a copy of bytes that have just been written to a segment, with their position. The
-// segment serves all reads, and is synced later. Trim has the caller do that, and then drops the
-// entries. A replay is the same step, applied to the files that an earlier process has left.
+// An entry is a copy of bytes that have just been written to a segment, with their position. A commit writes a group
+// of entries to this log and syncs them. The segment serves all reads, and is synced later, by a trim: Trim has its
+// caller sync each segment, and then drops that segment's entries. A round is the entries that arrive between the
+// starts of two trims. A replay is a trim of the files that an earlier process has left.
 //
 // # Invariants
 //

@@ -15,7 +15,8 @@ type file struct {
 	fileID
 	fs   *volume.FS
 	path string
-	// size is what it counts towards the limit, and synced how much of it must be valid.
+	// size is the number of bytes that the file counts towards Options.MaxBytes. synced is how many of them have been
+	// synced, and so must be valid when the file is read.
 	size, synced int64
 	// prepared is where the zeros end that follow its groups (prepare.go).
 	prepared int64

@@ -65,7 +65,7 @@ func sealGroup(group []byte, salt uint64) []byte {
 	return group
 }
 
-// contents is what a file has.
+// contents is the result of parsing a file.
 type contents struct {
 	entries map[Segment][]location // in the order of their positions
 	intact  int64                  // the length of the valid groups
@@ -73,12 +73,13 @@ type contents struct {
 	tail    Flaw                   // of the bytes after the last valid group; 0 if there are only zeros
 }
 
-// location says where a file has an entry's data, which is too much to keep in memory.
+// location says where an entry's data is in the file. The data itself is not kept, because it would take too much
+// memory.
 type location struct {
 	position int64 // in the segment
 	offset   int64 // in the file
 	size     uint32
-	crc      uint32 // a second read may return other bytes
+	crc      uint32 // of the data when it was parsed, because a second read may return other bytes
 }
 
 // parser reads a file, one group at a time.
@@ -111,7 +112,8 @@ func parse(in io.ReaderAt, length int64, salt uint64) (contents, error) {
 	return p.contents, nil
 }
 
-// skipInvalid returns the offset that follows an invalid group, and records what that group means.
+// skipInvalid skips the invalid group at offset, and returns where to continue. If another group follows, the invalid
+// one had been synced, so the file is damaged. Otherwise it is the file's tail, which judgeTail classifies.
 func (p *parser) skipInvalid(offset int64) (int64, error) {
 	next, err := p.search(offset + 1)
 	if err != nil {
@@ -138,7 +140,8 @@ func readAt(in io.ReaderAt, data []byte, offset int64) error {
 	return nil
 }
 
-// search returns the first offset from one on that has the mark, or else the file's length.
+// search returns the first position, at or after offset, at which the file has the salt that begins a group. If there
+// is none, it returns the file's length.
 func (p *parser) search(offset int64) (int64, error) {
 	for ; offset < p.length; offset += searchSize {
 		data, err := p.read(offset, min(searchSize+int64(len(p.mark)), p.length-offset))
@@ -180,7 +183,7 @@ func (p *parser) group(offset int64) (size int64, _ error) {
 	return size, nil
 }
 
-// parseEntries returns those of a group's body, to which they refer.
+// parseEntries parses the body of a group. The entries' data points into body.
 func parseEntries(body []byte) (entries []Entry, ok bool) {
 	for rest := body; len(rest) > 0; {
 		if len(rest) < entryHeaderSize {

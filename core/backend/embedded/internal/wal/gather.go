@@ -9,8 +9,8 @@ import (
 // began as soon as it could, those requests would split into two sets that take turns, and each would wait
 // for two syncs. So a commit waits briefly for as many requests as were in flight when the last one ended.
 //
-// A lone request never waits, and neither does one after a pause. Clients that send at their own pace gain
-// nothing, so each wait in vain makes the next attempt rarer.
+// A lone request never waits, and neither does one after a pause. Clients that send at their own pace gain nothing,
+// so after each wait that times out, more commits skip the wait.
 
 const (
 	// minGather is the shortest wait that Go's timers can keep. A faster volume needs none.
@@ -21,7 +21,7 @@ const (
 	maxSkipped = 32
 )
 
-// gathering is what a commit knows of those before it.
+// gathering decides how long the next commit waits for more requests, from what earlier commits have seen.
 type gathering struct {
 	expected int64     // requests
 	until    time.Time // after which they are no longer expected
@@ -29,7 +29,9 @@ type gathering struct {
 	backoff, skip int
 }
 
-// expect follows a commit. To wait much longer than that has taken would cost more than another one.
+// expect is called after a commit, with the number of requests in flight and the commit's duration. The next commit
+// waits for that many requests, but for at most 1.5 times that duration. A longer wait would cost more than another
+// commit.
 func (g *gathering) expect(requests int64, took time.Duration) {
 	g.expected = requests
 	g.until = time.Now().Add(min(took*3/2, maxGather))

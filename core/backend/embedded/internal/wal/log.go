@@ -36,7 +36,8 @@ type Log struct {
 	damaged  []string      // set by Load
 
 	trimming iolock.Mutex
-	// unsettled is set if the directory may have lost a file only in memory.
+	// unsettled is set if a file may have been removed or replaced without a sync of the directory, so that a power
+	// failure could bring it back.
 	unsettled bool
 	inherited []witness // those that Load has found, until they are removed
 
@@ -129,8 +130,8 @@ type member struct {
 // calls committed, in the order of the entries. The entries of a segment must be appended in the order
 // of their positions.
 //
-// Append never waits, so most entries need Admit first. It returns nil if the log has failed since the last
-// Trim, or is full nevertheless: with entries that were not admitted, or that cannot be trimmed.
+// Append never waits, so callers normally use Admit first. It returns nil if the log has failed since the last Trim,
+// or if it is full. Despite Admit, it can fill up with entries that skipped admission, or that cannot be trimmed.
 func (l *Log) Append(e Entry, committed func()) *Commit {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -154,7 +155,7 @@ func (l *Log) Append(e Entry, committed func()) *Commit {
 	c.cost += cost
 	l.throttle.add(cost)
 	if c.full() {
-		c.endWait = l.fs.Saturation.Begin() // each sync may be prompt while full commits queue up
+		c.endWait = l.fs.Saturation.Begin() // a queue of full commits is saturation, even if each sync is fast
 		c.Start()
 	}
 	return c
@@ -175,7 +176,7 @@ func (c *Commit) Start() <-chan struct{} {
 	return c.done
 }
 
-// commitAll ends the commits of all entries so far, and returns the size that the round had with those;
+// commitAll writes and syncs all queued commits, and returns the size of the current round up to their entries;
 // writing is held.
 func (l *Log) commitAll() (round int64) {
 	l.mu.Lock()
@@ -189,7 +190,8 @@ func (l *Log) commitAll() (round int64) {
 	return round
 }
 
-// commitThrough ends the commits up to one, unless another call has done so; writing is held.
+// commitThrough writes and syncs the queued commits up to and including last, unless another call has done so;
+// writing is held.
 func (l *Log) commitThrough(last *Commit) {
 	for {
 		select {
@@ -289,7 +291,7 @@ func (l *Log) create(f *file) (err error) {
 // seal makes the next commit begin a new file; writing is held.
 func (l *Log) seal() {
 	if l.out != nil {
-		_ = l.out.Close() // all that counts has been synced
+		_ = l.out.Close() // every committed entry has been synced
 		l.out = nil
 	}
 }

@@ -27,13 +27,16 @@ func (l *Log) Mark(segment Segment, durable int64) *Commit {
 // Gap is a range of a segment's bytes of which the log has no copy. To is exclusive.
 type Gap struct{ From, To int64 }
 
-// UnsyncedGaps returns, in order, the gaps before entries that were still not durable when the last entry or mark
-// was appended. If one of them is lost, nothing that follows it is known to have been acknowledged.
+// UnsyncedGaps returns, in order, the gaps between the segment's entries that lie above its highest mark. Their large
+// batches were not known to be synced when the last entry or mark was appended. If one of them is lost, nothing that
+// follows it is known to have been acknowledged.
 func (b *Backlog) UnsyncedGaps() (gaps []Gap, _ error) {
 	var (
 		entries []location
 		durable int64 // the highest position of a mark
-		// marked says that the last entry follows a mark, and followsMark that the next one will.
+		// followsMark is set if a mark has been read since the latest entry. marked is set if the latest entry came
+		// right after a mark. An entry without a mark before it shows that all earlier large batches were synced. So
+		// there can be unsynced gaps only if the last entry is marked.
 		marked, followsMark bool
 	)
 	for _, f := range b.files {

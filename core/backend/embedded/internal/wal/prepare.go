@@ -12,7 +12,8 @@ import (
 // and its old bytes in an interrupted group would look like damage.
 
 const (
-	// preparedGroups is for how many commits of the usual size the zeros last, unless that exceeds maxPrepared.
+	// preparedGroups is how many commits of the usual size one addition of zeros lasts for. It adds at most
+	// maxPrepared bytes.
 	preparedGroups = 128
 	maxPrepared    = 1 << 20
 	// largeGroup is the usual size from which the zeros cost a typical network volume more than they save.
@@ -24,10 +25,11 @@ var zeros [maxPrepared]byte
 // preparer decides how many zeros are worth writing.
 type preparer struct {
 	usual  int64         // the moving average of the groups' sizes
-	perMiB time.Duration // of large writes; it follows a slow one only in part
+	perMiB time.Duration // the time to write 1 MiB; one slow write raises it only in part
 }
 
-// observe takes a commit of a group, which has also written so many zeros.
+// observe updates the estimates after a commit. group is the size of its group, and prepared the number of zeros that
+// it has added.
 func (p *preparer) observe(group, prepared int64, took time.Duration) {
 	p.usual += (group - p.usual) / 8
 	p.perMiB -= p.perMiB / 1024 // so that one slow write does not end the attempts
@@ -37,8 +39,9 @@ func (p *preparer) observe(group, prepared int64, took time.Duration) {
 	}
 }
 
-// ahead returns the number of zeros to add. They double what each commit writes, and save it a little more than
-// the sync of a page. Commits grow when the volume gets busy, so one near its limit writes none.
+// ahead returns the number of zeros to add, or 0 if they are not worth it. Zeros double the bytes that are written
+// for each commit, and save it about 1.5 times pageSync, the time to sync one page. So they pay only for small
+// commits. Commits grow when the volume gets busy, so a volume near its limit writes no zeros.
 func (p *preparer) ahead(pageSync time.Duration) int64 {
 	if p.usual >= largeGroup || p.perMiB*time.Duration(p.usual)>>20 > pageSync*3/2 {
 		return 0
@@ -56,8 +59,9 @@ func (l *Log) zerosToAdd(f *file) int64 {
 	case left < 0:
 		return wanted
 	case f.witnessed == f.synced:
-		// The last commit has renamed the witness. Only a sync that goes through the journal stores that
-		// name, so the file must grow. Otherwise the loss of all that overwrote zeros could pass for a crash.
+		// The last commit has renamed the witness (witness.go). The new name is stored only by a sync that goes
+		// through the journal, so make the file grow, by one byte if need be. With an outdated witness, the loss of
+		// all groups that have overwritten zeros could pass for a crash.
 		return max(wanted-left, 1)
 	}
 	return 0

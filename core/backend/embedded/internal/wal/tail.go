@@ -23,6 +23,9 @@ const sectorSize = 512
 // judgeTail decides what has happened to the invalid bytes from an offset to the file's end. Zeros alone
 // are no flaw, because files are prepared with them. A crash cuts a group short, or leaves zeros in place
 // of some of its sectors.
+//
+// So the last group is Interrupted if it extends beyond the file, or has a sector of zeros. It is Garbled if all its
+// sectors have data, or if its CRC matches and only its length is wrong.
 func (p *parser) judgeTail(offset int64) (Flaw, error) {
 	end, err := p.endOfData(offset)
 	if err != nil || end == offset {
@@ -37,7 +40,7 @@ func (p *parser) judgeTail(offset int64) (Flaw, error) {
 	if err != nil {
 		return 0, err
 	}
-	claimed := end
+	claimed := end // where the group ends according to its header, if that is later than its data
 	if bytes.HasPrefix(header, p.mark) {
 		claimed = max(end, body+int64(binary.BigEndian.Uint32(header[8:])))
 	}
@@ -61,7 +64,7 @@ func (p *parser) judgeTail(offset int64) (Flaw, error) {
 
 func trimZeros(data []byte) []byte { return bytes.TrimRight(data, "\x00") }
 
-// endOfData returns the first offset from one on after which the file has only zeros.
+// endOfData returns where the file's trailing zeros begin, but at least offset.
 func (p *parser) endOfData(offset int64) (int64, error) {
 	for end := p.length; end > offset; end -= searchSize {
 		from := max(offset, end-searchSize)
@@ -73,8 +76,8 @@ func (p *parser) endOfData(offset int64) (int64, error) {
 	return offset, nil
 }
 
-// hasCRC reports whether the bytes between two offsets have a CRC. A group can end in zeros of its own, so
-// it also tries with up to a sector of those that follow.
+// hasCRC reports whether the bytes between two offsets have the CRC want. A group can end in zeros of its own, so it
+// also tries with up to a sector of those that follow.
 func (p *parser) hasCRC(from, end int64, want uint32) (bool, error) {
 	var crc uint32
 	for ; from < end; from += searchSize {

@@ -8,8 +8,9 @@ import (
 	"github.com/iggykafka/gateway/internal/util/fair"
 )
 
-// throttle keeps the appends and the trims in step. A round is what arrives from the beginning of one
-// trim to that of the next.
+// throttle keeps the appends and the trims in step, so that the log does not fill up. A round is the entries that
+// arrive from the beginning of one trim to that of the next. The log holds two rounds: a trim syncs the segments of
+// one while the next arrives.
 //
 // A trim costs one sync for each segment, however few bytes that has, so the volume stores the most when
 // every round is full. A trim therefore speeds up only as far as it must to end before the next round
@@ -46,7 +47,8 @@ const maxBuffered = 96 << 20
 
 func costOf(dataSize int64) int64 { return max(entryHeaderSize+dataSize, minCost) }
 
-// newThrottle leaves a sixteenth of the log to the entries that do not wait.
+// newThrottle gives each of the two rounds 15/32 of the log. The remaining sixteenth is for entries that skip
+// admission.
 func newThrottle(maxBytes int64) *throttle {
 	t := &throttle{round: maxBytes * 15 / 32, due: make(chan struct{}, 1)}
 	t.gate = fair.NewGate(min(minWindow, t.round), fair.Options{
@@ -56,21 +58,28 @@ func newThrottle(maxBytes int64) *throttle {
 	return t
 }
 
-// dueAt is the size of a round by which the last trim should have ended, and the next is due. The
-// rest lasts from one trim to the next.
+// dueAt is the size of a round at which the next trim is due, and by which the previous one should have ended. The
+// remaining sixteenth of the round takes the appends until the next trim has begun.
 func (t *throttle) dueAt() int64 { return t.round * 15 / 16 }
 
-// room returns how much more the round may take now; mu is held. If nothing, a trim is running or due.
+// room returns how many more bytes the current round may take now; mu is held. If it is not positive, a trim is
+// running or due.
+//
+// During a trim, the new round and the unsynced part of the old one may together have 5/4 of a round. So after a full
+// round, the new one may take a quarter at once, and all of its size once the trim has synced three quarters of its
+// segments.
 func (t *throttle) room() int64 {
 	limit := t.round
 	if p := t.trim; p.finished < p.segments {
 		unstored := p.bytes * (p.segments - p.finished) / p.segments
-		limit = min(limit, t.round*5/4-unstored) // the quarter lasts while the trim gets going
+		limit = min(limit, t.round*5/4-unstored) // the extra quarter lets appends go on while the trim starts
 	}
 	return limit - t.arrived
 }
 
-// lags reports whether the trim has a segment that must not wait for its pace; mu is held.
+// lags reports whether the trim must begin its next segment at once, without waiting for its pace; mu is held. That
+// is so if the trim is urgent, if appends are about to run out of room, or if it is behind the appends. For example,
+// when half of dueAt has arrived, it should have begun half of its segments.
 func (t *throttle) lags() bool {
 	p := t.trim
 	if p.begun == p.segments {
@@ -79,7 +88,7 @@ func (t *throttle) lags() bool {
 	return p.urgent || t.room() < t.round/16 || (p.begun+1)*t.dueAt() <= p.segments*t.arrived
 }
 
-// update wakes those that a change lets go on; mu is held.
+// update recomputes how many bytes may be admitted, and wakes a worker of the trim if that lags; mu is held.
 func (t *throttle) update() {
 	t.backlogged.Store(t.buffered >= maxGroup)
 	t.gate.SetLimit(min(t.window.size(), t.room(), maxBuffered-t.buffered))
@@ -126,7 +135,8 @@ func (t *throttle) size() int64 {
 	return t.arrived
 }
 
-// beginTrim ends the round with its first bytes, which some segments have.
+// beginTrim starts a trim of the given number of segments. It covers the first bytes of what has arrived, and the
+// rest begins the next round.
 func (t *throttle) beginTrim(bytes int64, segments int, urgent bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()

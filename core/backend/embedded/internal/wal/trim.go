@@ -46,9 +46,11 @@ func (l *Log) backlogs(files []*file) map[Segment]*Backlog {
 	return all
 }
 
-// entries reads those that belong into a segment file of a length. An entry beyond its end follows
-// a large append that was lost, and so was never acknowledged. Or the segment was copied before the
-// log, in a backup. Only damage to the log can leave acknowledged entries behind a hole.
+// entries calls use for the entries that belong into a segment file of the given length.
+//
+// It skips an entry that begins beyond the file's end, and so would leave a hole. Such an entry follows a large
+// append that was lost, and so was never acknowledged. Or the store is a copy, in which the segment was copied before
+// the log. Only if the log is damaged can acknowledged entries lie behind a hole, so those are then kept.
 func (b *Backlog) entries(length int64, use func(Entry) error) error {
 	for _, f := range b.files {
 		err := f.each(b.Segment, func(e Entry) error {
@@ -97,8 +99,8 @@ type Pace func(context.Context)
 // Trim calls store once for each segment that has entries. It then durably drops the entries of those for
 // which store has returned true, and keeps the others. Appends go on meanwhile, and are left to the next Trim.
 //
-// It makes one call at a time, each after pace. While that is too slow for the appends, or if pace is
-// nil, it makes up to volume.ConcurrentSyncs more.
+// Normally it calls pace and store in turn, for one segment at a time. While that is too slow to keep up with the
+// appends, or if pace is nil, up to volume.ConcurrentSyncs more goroutines call store.
 func (l *Log) Trim(ctx context.Context, pace Pace, store func(*Backlog) bool) error {
 	l.trimming.Lock()
 	defer l.trimming.Unlock()
@@ -137,14 +139,15 @@ func (l *Log) Trim(ctx context.Context, pace Pace, store func(*Backlog) bool) er
 	return errors.Join(errs...)
 }
 
-// pacedHelpers returns how many segments a trim that lags stores at a time. Every commit waits behind those in
-// the volume's queue, so together they have no more bytes than keep a volume busy.
+// pacedHelpers returns how many segments a trim that lags stores at a time. Every commit waits behind their syncs in
+// the volume's queue. So together, those segments should have only as many bytes as it takes to keep the volume busy.
 func pacedHelpers(round int64, segments int, pageSync time.Duration) int {
 	inFlight := trimBytesPerMs * max(pageSync.Milliseconds(), 2)
 	return int(min(1+inFlight*int64(segments)/max(round, 1), volume.ConcurrentSyncs))
 }
 
-// inStep calls store with the index of each of the trim's segments, as fast as the throttle requires.
+// inStep calls store with the index of each of the trim's segments. The calling goroutine does so at the rate of
+// pace, and the helper goroutines join in whenever the throttle finds that the trim lags.
 func (l *Log) inStep(ctx context.Context, segments, helpers int, pace Pace, store func(int64)) {
 	ctx, endPace := context.WithCancel(ctx)
 	defer endPace()
@@ -185,7 +188,8 @@ func (l *Log) sealAll() (_ []*file, round int64) {
 	return slices.Clone(l.files), round
 }
 
-// reduce leaves a file only the entries of some segments; trimming is held.
+// reduce removes from a file the entries of all segments but those in kept. It deletes the file if none are kept, and
+// otherwise rewrites it if necessary; trimming is held.
 func (l *Log) reduce(f *file, kept map[Segment]int64) (err error) {
 	var size int64
 	switch len(kept) {
@@ -255,7 +259,8 @@ func copyEntries(out volume.File, f *file, segments map[Segment]int64) (size int
 			return 0, err
 		}
 	}
-	// The empty group shows that the others were synced.
+	// End with an empty group. An invalid group counts as damage only if another follows it, and no group of this
+	// file can be an interrupted write.
 	data := append(sealGroup(group, f.salt), sealGroup(beginGroup(nil), f.salt)...)
 	return size + int64(len(data)), writeAndSync(out, data)
 }

@@ -7,13 +7,15 @@ import (
 	"slices"
 )
 
-// A file cannot show that it has lost its end, or that it is gone. So each has a witness: an empty file
-// whose name gives a length that has been synced. A witness is never synced itself. A file system with a
-// journal stores its name with the next commit, which makes the log's file grow, and one that lags only knows
-// less. It is durably gone before its file is deleted or rewritten, so it never claims too much.
+// A file of the log cannot itself show that it has lost its end, or that it is gone. So each has a witness: an empty
+// file whose name contains a length up to which the log's file has been synced.
 //
-// Witnesses are outside the log's directory, so that they outlive its deletion, and so that the backup of
-// a running store, which misses some files, has none.
+// A witness is never synced itself. A file system with a journal stores its name during the next commit, which makes
+// the log's file grow. If the stored name is outdated, it only claims a smaller length. And a witness is durably
+// removed before its file is deleted or rewritten. So it never claims too much.
+//
+// Witnesses are outside the log's directory, so that they outlive its deletion, and so that the backup of a running
+// store, which misses some files, has none.
 
 const (
 	witnessFormat = "SYNCED-%016x-%016x-%d"
@@ -62,7 +64,8 @@ func (l *Log) listWitnesses() (all []witness, _ error) {
 	return all, err
 }
 
-// dismissWitnesses durably removes those of earlier processes, and those of sealed files; trimming is held.
+// dismissWitnesses durably removes the witnesses of earlier processes, and those of the sealed files; trimming is
+// held.
 func (l *Log) dismissWitnesses(sealed []*file) error {
 	if len(sealed) == 0 && len(l.inherited) == 0 {
 		return nil
@@ -114,7 +117,7 @@ func (l *Log) Findings(witnessed bool) (found []Finding) {
 	return found
 }
 
-// Paths returns, after Load, those of the files.
+// Paths returns the paths of the files that Load has found.
 func (l *Log) Paths() (paths []string) {
 	for _, f := range l.files {
 		paths = append(paths, f.path)
