@@ -36,20 +36,22 @@ import (
 // which have the same limits. No wait counts towards read_timeout.
 //
 // The queues for the share, for those steps and for the embedded store have the order of package fair: small requests
-// pass large ones, but only a bounded number of bytes passes any request. One that gives up in a queue has left it,
-// and nothing that was waiting there is stored. The price of that bound is
-// that a request which does not fit into the budget eventually holds back smaller ones that would.
+// pass large ones, but only a bounded number of bytes passes any request. A request that times out in a queue leaves
+// the queue, and the batches that were waiting there are not stored. A consequence of that bound is that a request
+// which does not fit into the budget eventually holds back smaller ones that would.
 //
 // A request with acks=0 has one grace period of noAcksWait (package grace), which extends whichever of these waits
 // runs out. A shutdown closes the connections whose requests have not arrived, and ends the grace periods of the
 // others after shutdown_drain. The period does not help against an error, such as that of an unreachable backend.
 //
 // A request that is still arriving does not count towards the share, because its link may be slow: then it needs
-// memory, but nothing from the backend. The price is that requests which begin together on an idle gateway can
-// exceed the share, up to the budget less that reserve. Only a request that has waited in 1 counts at once, for
-// producerLapse. Otherwise the first free byte would let the whole queue in.
+// memory, but nothing from the backend. The price is that requests which begin together on an idle gateway can exceed
+// the share, up to the budget less that reserve. The exception is a request that had to wait for the share (limit 1).
+// It counts as soon as it is admitted, for up to producerLapse. Otherwise admitting it would use none of the share,
+// and the first free byte would admit the whole queue.
 
-// producerLapse is the time in which a request arrives unless its link is slow.
+// producerLapse is how long a request that has waited for the producers' share counts towards it while it is still
+// arriving. Only a slow link needs longer to deliver a request.
 const producerLapse = 250 * time.Millisecond
 
 // noAcksWait is how much longer a request with acks=0 may wait. Its producer does not retry, so closing its
@@ -61,7 +63,8 @@ func newProducerShare(cfg Config) *fair.Gate {
 	return fair.NewGate(share, fair.Options{Allowance: share / 4, Headroom: share / 16, Lapse: producerLapse})
 }
 
-// unreadWait limits each wait of a request that has not arrived. The end of an unread connection goes unnoticed.
+// unreadWait limits each wait of a request that has not been read completely. The limit is needed because the server
+// does not notice a disconnect while it is not reading from the connection.
 func unreadWait(cfg *Config) time.Duration { return cfg.ReadTimeout + cfg.BudgetWait }
 
 // beginUpload waits until a request may be read, if it is a large Produce request.
@@ -85,15 +88,18 @@ func (c *conn) beginUpload(t *turn) error {
 	return nil
 }
 
+// awaitsLogin reports whether the connection uses SASL, and its client has not authenticated yet.
 func (c *conn) awaitsLogin() bool { return c.caller.Session != nil && !c.begun }
 
+// awaitProducerShare waits until the producers' share admits the request, and stores the ticket in t.share.
 func (c *conn) awaitProducerShare(t *turn) (err error) {
 	size := int64(t.size)
 	t.share = c.s.producers.TryPass(size)
 	if t.share != nil {
 		return nil
 	}
-	// While the share is scarce, each connection has only one such request.
+	// The share is exhausted. First wait for the connection's earlier requests, so that each connection has only one
+	// large request while that lasts.
 	if err := t.Wait(); err != nil {
 		return err
 	}

@@ -38,7 +38,8 @@ const maxHTTPRequest = 8 << 10
 // errHTTPAnswered ends a connection that carried an HTTP request.
 var errHTTPAnswered = errors.New("an HTTP request has been answered")
 
-// learnedAddress is an advertised address that is set once.
+// learnedAddress is the advertised address of a listener with advertise=from:http. The first valid GET /advertise
+// sets it, and it never changes afterwards.
 type learnedAddress struct {
 	once  sync.Once
 	known chan struct{} // closed when at is set
@@ -73,7 +74,7 @@ func (c *conn) findAddress() error {
 		if err != nil {
 			return timeout(err, errFirstRequestTimeout)
 		}
-		if 'A' <= first[0] && first[0] <= 'Z' { // as a Kafka frame, it would have more than 1 GiB
+		if 'A' <= first[0] && first[0] <= 'Z' { // an HTTP method; as a Kafka length prefix, it would exceed 1 GiB
 			return c.serveHTTP(in)
 		}
 		peeked, _ := in.Peek(in.Buffered())
@@ -89,7 +90,7 @@ func (c *conn) awaitAddress() error {
 	l := c.listener
 	if l.address().Host == "" {
 		l.learned.wanted.Store(true)
-		l.toldWaiting.Do(func() {
+		l.waitingLog.Do(func() {
 			c.s.log.Warn("Kafka clients wait until the listener has learned its address; send GET /advertise to the address that they use",
 				zap.String("listener", l.cfg.Name))
 		})
@@ -120,9 +121,9 @@ func (c *conn) serveHTTP(in *bufio.Reader) error {
 	return cmp.Or(err, errHTTPAnswered)
 }
 
-// fromBrowser reports whether a request has any mark of a browser. No single header will do: browsers
-// send Sec-Fetch-* only to HTTPS and loopback addresses, and an image has no Origin. Node's fetch
-// sends "Sec-Fetch-Mode: cors" and "Accept-Language: *", and PowerShell calls itself Mozilla.
+// fromBrowser reports whether a request seems to come from a browser, which must not let a web page set the address.
+// No single header shows that: browsers send Sec-Fetch-* only to HTTPS and loopback addresses, and an image has no
+// Origin. Node's fetch sends "Sec-Fetch-Mode: cors" and "Accept-Language: *", and PowerShell calls itself Mozilla.
 func fromBrowser(h http.Header) bool {
 	for _, name := range []string{"Origin", "Referer", "Sec-Fetch-Site", "Sec-Fetch-Dest", "Sec-Fetch-User"} {
 		if _, sent := h[name]; sent {
@@ -140,8 +141,9 @@ func fromBrowser(h http.Header) bool {
 	return cmp.Or(mode, "cors") != "cors" || cmp.Or(h.Get("Accept-Language"), "*") != "*"
 }
 
-// checkAddresses returns an error if a listener still has no address, although a client has needed it
-// or it is overdue. Before that, a fixture may wait for readiness and only then send the address.
+// checkAddresses is part of the readiness check. It returns an error if a listener has not learned its address, and
+// either a client has had to wait for it or first_request_timeout has passed since the start. Until then the gateway
+// counts as ready, because a test fixture may wait for readiness before it sends GET /advertise.
 func (s *Server) checkAddresses() error {
 	for _, l := range s.listeners {
 		if l.learned != nil && l.address().Host == "" && (l.learned.wanted.Load() || time.Now().After(l.learned.due)) {

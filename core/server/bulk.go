@@ -44,7 +44,8 @@ func (b *bulk) put(buffer *wire.Buffer) {
 	}
 }
 
-// ahead is a socket's read-ahead state. Only one goroutine uses it.
+// ahead is a socket's read-ahead state. While a large request arrives, the socket reads many TLS records at once into
+// a bulk buffer, and hands them to the transport from there. Only one goroutine uses the state.
 type ahead struct {
 	on     bool         // read-ahead is enabled
 	left   int          // bytes to receive before taking a buffer
@@ -64,23 +65,24 @@ func (s *socket) readAhead(b *bulk, size int) {
 	s.ahead.on = true
 }
 
-// readNoMore disables read-ahead. Buffered bytes are still read first.
-func (s *socket) readNoMore() {
+// stopReadAhead disables read-ahead. Buffered bytes are still read first.
+func (s *socket) stopReadAhead() {
 	s.ahead.on = false
 	if s.ahead.buffer != nil && s.ahead.at == len(s.ahead.buffer.B) {
-		s.giveBack()
+		s.releaseAheadBuffer()
 	}
 }
 
-// giveBack releases the buffer and discards its contents.
-func (s *socket) giveBack() {
+// releaseAheadBuffer releases the buffer and discards its contents.
+func (s *socket) releaseAheadBuffer() {
 	if s.ahead.buffer != nil {
 		s.ahead.owner.put(s.ahead.buffer)
 		s.ahead = ahead{}
 	}
 }
 
-// takeBuffer takes a buffer, if one is due and available.
+// takeBuffer takes a bulk buffer once read-ahead is enabled and the client has sent its first full record. If no
+// buffer is free, it disables read-ahead.
 func (s *socket) takeBuffer() {
 	a := &s.ahead
 	if !a.on || a.buffer != nil || a.left > 0 {
@@ -90,19 +92,19 @@ func (s *socket) takeBuffer() {
 	a.on = a.buffer != nil
 }
 
-// notAhead reads without the buffer.
-func (s *socket) notAhead(p []byte) (int, error) {
+// readUnbuffered reads without the buffer.
+func (s *socket) readUnbuffered(p []byte) (int, error) {
 	n, err := s.fromConn(p)
 	s.ahead.left -= n
 	return n, err
 }
 
-// fromAhead reads from the buffer, and refills it when it is empty.
-func (s *socket) fromAhead(p []byte) (int, error) {
+// readBuffered reads from the buffer, and refills it when it is empty.
+func (s *socket) readBuffered(p []byte) (int, error) {
 	a := &s.ahead
 	if a.at == len(a.buffer.B) {
 		if !a.on {
-			s.giveBack()
+			s.releaseAheadBuffer()
 			return s.fromConn(p)
 		}
 		n, err := s.fromConn(a.buffer.B[:cap(a.buffer.B)])

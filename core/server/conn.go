@@ -22,18 +22,21 @@ import (
 	"github.com/iggykafka/gateway/internal/util/fair"
 )
 
-// The state of a connection is the number of its requests in progress, or one of these. A
-// shutdown closes only idle connections.
+// conn.state is the number of the connection's requests in progress, or one of these values. A shutdown closes only
+// idle connections.
 const (
 	idle   = 0             // between requests, or reading one
 	closed = math.MinInt32 // closed by the shutdown; stays negative if requests are added
 )
 
-// conn is one connection. Only one goroutine at a time, the leader, reads from it,
-// and handles the request that it reads. If a request is slow, or overlap pays
-// off, a follower starts and becomes the leader. It dispatches its request only
-// after the old leader has reported its result. A request that yields also hands
-// over leadership; see overlap.go.
+// conn serves one client connection. Its usual life is: lead sets it up, run repeats read and work for each request,
+// and end closes it.
+//
+// Only one goroutine at a time, the leader, reads from the connection, and it handles the request that it has read.
+// If that request is slow, or large and encrypted, a second goroutine, the follower, starts to read the next one and
+// becomes the leader. The follower dispatches its request only after the old leader has reported its result. A
+// Produce request that waits for the backend can also hand over the leadership, which is called yielding. overlap.go
+// has the invariants.
 type conn struct {
 	s        *Server
 	listener *listener
@@ -41,7 +44,8 @@ type conn struct {
 	nc       net.Conn // the socket, or the transport on top of it
 	in       *wire.Reader
 	caller   dispatch.Caller
-	// Only the leader uses these. nextCaller is caller until a request yields.
+	// Only the leader uses these. nextCaller points to caller until a request yields. That request keeps its Caller,
+	// so nextCaller is then replaced by a new one.
 	nextCaller *dispatch.Caller
 	pipeline   pipeline
 
@@ -55,9 +59,10 @@ type conn struct {
 	opened     time.Time
 	begun      bool              // the first request has arrived and the client is authenticated
 	known      atomic.Bool       // like begun, but set by the first goroutine to notice
-	opening    *security.Opening // nil if no handshake permit was used
+	opening    *security.Opening // tracks the attempt for handshake throttling; nil if no permit was used
 	displaced  atomic.Bool
-	// abandonedSince is the start of the first throttle in which the client had gone, in nanoseconds since opened.
+	// abandonedSince is when the first quota delay began during which the client was found to have disconnected, in
+	// nanoseconds since opened. It is 0 if there was none; see awaitUnmuted.
 	abandonedSince atomic.Int64
 
 	watch watch
@@ -87,7 +92,7 @@ func (c *conn) begin() {
 	c.nextCaller = &c.caller
 	numbered := requests.WithConnection(c.s.base, requests.Connection(c.s.accepted.Add(1)))
 	c.ctx, c.cancel = context.WithCancel(cause.WithNotes(requests.WithSocket(numbered, c)))
-	c.watch.timer = time.AfterFunc(time.Hour, c.look)
+	c.watch.timer = time.AfterFunc(time.Hour, c.followIfOverdue)
 	c.watch.timer.Stop()
 }
 
@@ -100,7 +105,8 @@ func (c *conn) setCallerAddress() {
 	}
 }
 
-// turn is the state of one request.
+// turn is the state of one request, from its first byte until its response is written. conn.run reuses it for the
+// next request.
 type turn struct {
 	ctx   context.Context // the connection's, with the request's grace period if it has one
 	frame wire.Frame
@@ -113,7 +119,7 @@ type turn struct {
 	before  *yielded // the last request that was in progress when this one began, or nil
 	yielded *yielded // set when this one yields
 	more    bool     // its handler has called AllowMore
-	extra   bool     // it holds one of the server's extra slots
+	extra   bool     // it holds one of the server's extraSlots
 }
 
 func (t *turn) releaseFrame() {
@@ -168,7 +174,8 @@ func (c *conn) readAndRun() {
 	c.run(t)
 }
 
-// run handles a request that has been read, and then those that follow.
+// run handles a request that has been read, and then reads and handles those that follow. It returns when the
+// connection has closed, or when another goroutine has become the leader.
 func (c *conn) run(t *turn) {
 	for {
 		if err := c.admit(t); err != nil {
@@ -179,11 +186,11 @@ func (c *conn) run(t *turn) {
 		c.watch.begins(c.age())
 		err := c.work(t)
 		t.release()
-		if t.yielded != nil {
+		if t.yielded != nil { // another goroutine has become the leader
 			c.finish(t.yielded, err)
 			return
 		}
-		if c.watch.ends() {
+		if c.watch.ends() { // a follower has started, and takes over
 			if err != nil {
 				c.socket.interrupt() // ends the follower's wait for a request
 			}
@@ -203,15 +210,15 @@ func (c *conn) run(t *turn) {
 
 // work handles one request and sends its response.
 func (c *conn) work(t *turn) error {
-	if c.state.Add(1) < 0 {
+	if c.state.Add(1) < 0 { // the shutdown has closed the connection
 		return errShutdown
 	}
-	c.readsOn(t)
-	if c.stranger() {
+	c.followIfLarge(t)
+	if c.unidentified() {
 		c.opening.Works()
 	}
-	err := c.answer(t)
-	if err == nil && c.stranger() {
+	err := c.respond(t)
+	if err == nil && c.unidentified() {
 		c.opening.Waits() // a follower may already be waiting in a read
 	}
 	c.idleSince.Store(int64(c.age()))
@@ -222,13 +229,15 @@ func (c *conn) work(t *turn) error {
 	return err
 }
 
-func (c *conn) answer(t *turn) error {
+// respond dispatches a request, waits until the earlier responses are written, and writes this one. It then applies
+// any quota delay.
+func (c *conn) respond(t *turn) error {
 	caller := c.nextCaller
 	caller.Overlap = t
 	t.share.Use()
 	answer, err := c.s.dispatch.Dispatch(t.ctx, caller, t.frame.Payload, &t.lease, &c.s.pool)
 	t.releaseFrame()
-	if err := cmp.Or(t.before.Wait(), err); err != nil {
+	if err := cmp.Or(t.before.Wait(), err); err != nil { // an earlier request's error comes first
 		if answer != nil {
 			answer.Release()
 		}
@@ -238,7 +247,7 @@ func (c *conn) answer(t *turn) error {
 		t.yielded.handled.Store(true)
 	}
 	if c.caller.Session != nil && !c.known.Load() && c.caller.Session.LoggedIn() {
-		c.comesIn()
+		c.markIdentified()
 	}
 	if answer != nil {
 		if err = c.send(answer, &t.lease); err == nil && answer.Last() {
@@ -258,7 +267,7 @@ func (c *conn) answer(t *turn) error {
 	// A throttled client must not hold budget memory while it waits.
 	t.lease.Release()
 	if c.mute(caller.Throttled()) {
-		c.unmuted()
+		c.awaitUnmuted()
 	}
 	return nil
 }
@@ -292,7 +301,7 @@ func (c *conn) send(answer *dispatch.Response, lease *guard.Lease) error {
 	return timeout(err, errWriteTimeout)
 }
 
-// writeRecords writes pieces to the transport in full records.
+// writeRecords writes pieces to the transport. It joins small pieces, so that they fill whole TLS records.
 func (c *conn) writeRecords(pieces [][]byte) error {
 	if len(pieces) == 1 {
 		_, err := c.nc.Write(pieces[0])
@@ -317,7 +326,7 @@ func (c *conn) read(t *turn) error {
 	if err := c.await(); err != nil {
 		return err
 	}
-	c.unmuted()
+	c.awaitUnmuted()
 	t.lease = c.lease()
 	var began time.Time // set if the request has not fully arrived
 	if !c.in.Arrived(wire.PrefixSize) {
@@ -339,7 +348,7 @@ func (c *conn) read(t *turn) error {
 	}
 	t.size = size
 	if t.early || len(c.pipeline) > 0 {
-		if err := c.early(t); err != nil {
+		if err := c.prepareEarlyRead(t); err != nil {
 			return err
 		}
 	}
@@ -347,7 +356,7 @@ func (c *conn) read(t *turn) error {
 		return c.readFailed(err)
 	}
 	if c.caller.Session == nil {
-		c.begins()
+		c.markBegun()
 	}
 	c.s.metrics.received.Add(float64(wire.PrefixSize + size))
 	return nil
@@ -363,7 +372,7 @@ func (c *conn) frame(t *turn, size int) (err error) {
 		if size > 2*oneRecord && !c.in.FrameArrived(size) {
 			c.socket.readAhead(c.s.bulk, size)
 		}
-		defer c.socket.readNoMore()
+		defer c.socket.stopReadAhead()
 	}
 	t.frame, err = c.in.Frame(t.ctx, size, &t.lease)
 	t.lease.EndUpload()
@@ -374,13 +383,13 @@ func (c *conn) frame(t *turn, size int) (err error) {
 	return nil
 }
 
-// await waits for a request's first byte, indefinitely while another is in
-// flight. Without SASL, a new connection is idle like any other, because some
-// clients connect long before their first request, and never reconnect.
+// await waits for a request's first byte. A client that must authenticate has until first_request_timeout. Any other
+// has idle_timeout, which does not run while a request is in flight. That also applies to a new connection without
+// SASL, because some clients connect long before their first request, and never reconnect.
 func (c *conn) await() error {
 	c.socket.reading = progress{}
 	for {
-		c.loggedIn()
+		c.checkLoggedIn()
 		if c.awaitsLogin() {
 			c.socket.readBy = c.opened.Add(c.s.cfg.FirstRequestTimeout)
 		} else if c.state.Load() > idle {
@@ -390,7 +399,7 @@ func (c *conn) await() error {
 			c.excuseSilence()
 		}
 		err := c.in.Await()
-		c.loggedIn()
+		c.checkLoggedIn()
 		switch {
 		case !errors.Is(err, os.ErrDeadlineExceeded):
 			return err
@@ -413,6 +422,7 @@ func (c *conn) readWithin(began time.Time, size int) {
 	}
 }
 
+// readFailed replaces a deadline error with the error for the timeout that applied.
 func (c *conn) readFailed(err error) error {
 	if !c.begun {
 		return timeout(err, errFirstRequestTimeout)
@@ -444,7 +454,7 @@ func (c *conn) end(err error) {
 	} else if c.socket.strayHeader && !c.known.Load() {
 		err = errUntrustedProxy // the header was rejected as a TLS record or a frame
 	}
-	c.judge(err)
+	c.recordAttempt(err)
 	c.observeClose(err)
 	c.hangUp()
 	c.cancel()
@@ -463,7 +473,7 @@ func (c *conn) hangUp() {
 		c.nc.Close()
 	}
 	c.socket.Close()
-	c.socket.giveBack()
+	c.socket.releaseAheadBuffer()
 }
 
 // perMiB is the extra time for a transfer of size bytes: 1s per MiB.

@@ -38,8 +38,8 @@
 //     into 1 MiB, and at most 256. They share one sync, and librdkafka sends a request for each partition.
 //   - Any other API waits until their responses are sent. It sees their effects, and a SASL re-authentication
 //     overlaps nothing.
-//   - A request that begins before its turn uses the eighth of memory_budget that is reserved for reading
-//     ahead, or else waits for its turn. No request waits for memory that a later one holds.
+//   - A request that begins before earlier ones end uses the eighth of memory_budget that is reserved for reading
+//     ahead, or else waits for them. No request waits for memory that a later one holds.
 //   - A connection that was throttled in the last minute is serial. Only the requests already in progress can
 //     exceed the quota.
 //   - A batch that follows one in progress is stored only if the partition knows its producer by then. It
@@ -51,14 +51,14 @@
 // reports that a read has to wait. A fetch divides its size limit and its memory among the partitions before it
 // reads them.
 //
-// Both need every layer to opt in; see package plugin.
+// Overlapping requests and concurrent reads both need every layer to opt in; see package plugin.
 //
 // # Timeouts
 //
-// read_timeout counts from a request's first byte. It and write_timeout grow by 1 s per MiB. Every 8 KiB
-// transferred extends a deadline by one second, up to its timeout from the present. That does not apply before
-// authentication, or while the request holds memory that others wait for, beyond the shares of responses.
-// A request does not lose its extensions to Produce requests that have not arrived either.
+// read_timeout counts from a request's first byte. It and write_timeout grow by 1 s per MiB. Every 8 KiB transferred
+// extends a deadline by one second, up to its timeout from the present. That does not apply before authentication, or
+// while the request holds memory that others wait for, beyond the shares of responses. A request that is being read
+// keeps its extensions if the only waiters are Produce requests that are still arriving.
 //
 // # Eviction
 //
@@ -130,10 +130,10 @@
 //
 // # File descriptors
 //
-// Besides max_connections and the store's files, the gateway needs 128 descriptors for the admin listener, 32
-// for itself, one for each listener, and with Iggy the sum of iggy.connections and sasl.iggy.max_logins. Under
-// a low limit, segment files get up to a quarter of what is left. If one of the two keys is set,
-// storage.open_files can take three quarters, and max_connections all but 16.
+// Besides max_connections and the store's files, the gateway needs 128 descriptors for the admin listener, 32 for
+// itself, one for each listener, and with Iggy the sum of iggy.connections and sasl.iggy.max_logins. Under a low
+// limit, segment files get up to a quarter of what is left. An explicit storage.open_files can take three quarters of
+// it, and an explicit max_connections all but 16.
 //
 // # PROXY headers
 //

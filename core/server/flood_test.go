@@ -20,13 +20,13 @@ func TestFlood(t *testing.T) { survivesFlood(t, 800) }
 
 func survivesFlood(t *testing.T, floods int) {
 	const (
-		workers = 20
-		places  = 400
+		workers   = 20
+		connSlots = 400
 	)
 	for name, secured := range map[string]bool{"plain": false, "tls": true} {
 		t.Run(name, func(t *testing.T) {
 			r := startWith(t, []Option{newTLS(t).protocol(), WithAudit(blind{})}, func(c *Config) {
-				c.MaxConnections = places
+				c.MaxConnections = connSlots
 				if secured {
 					byTLS(c)
 				}
@@ -58,7 +58,7 @@ func survivesFlood(t *testing.T, floods int) {
 					}
 				})
 			}
-			stalled := flood(r, floods, places)
+			stalled := flood(r, floods, connSlots)
 			// All slots are taken, and connections that were silent for long enough lose theirs.
 			r.eventually(func() bool { return r.lets(secured) }, "a new client is let in")
 			for _, nc := range stalled {

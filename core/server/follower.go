@@ -9,8 +9,8 @@ const (
 	// lookAhead is how long a request may be in flight before a follower starts
 	// reading. Most finish sooner.
 	lookAhead = 20 * time.Millisecond
-	// throttledFor is how long a client still counts as throttled after a delay. Its
-	// large requests are not read early.
+	// throttledFor is how long a client still counts as throttled after a quota delay has ended. During that time,
+	// its requests do not yield, and its large requests are not read early.
 	throttledFor = time.Minute
 )
 
@@ -22,27 +22,28 @@ func earlyMemory(cfg Config) int64 {
 	return max(0, min(cfg.MemoryBudget/8, cfg.MemoryBudget-frame-max(frame, cfg.RequestMemory)))
 }
 
-// look starts a follower if the current request is overdue.
-func (c *conn) look() {
-	if c.watch.looks(c.age) {
+// followIfOverdue runs on the watch's timer. If the current request is overdue, the timer's goroutine becomes the
+// follower.
+func (c *conn) followIfOverdue() {
+	if c.watch.timerFired(c.age) {
 		c.in.Detach() // the in-flight request may be in the reader's buffer
 		c.follow(0)
 	}
 }
 
-// readsOn starts a follower immediately for a large encrypted request, so that another
+// followIfLarge starts a follower immediately for a large encrypted request, so that another
 // CPU decrypts the next one while this one is stored. Plaintext connections gain
 // nothing from this.
-func (c *conn) readsOn(t *turn) {
+func (c *conn) followIfLarge(t *turn) {
 	// A frame of this size is never in the reader's buffer.
-	if len(t.frame.Payload) > freeMemory && c.listener.transport != nil && c.known.Load() && c.watch.tells() {
+	if len(t.frame.Payload) > freeMemory && c.listener.transport != nil && c.known.Load() && c.watch.markOverdue() {
 		go c.follow(lookAhead)
 	}
 }
 
-// follow reads the next request while another goroutine still handles one. If the read
-// fails, it cancels the in-flight request after the grace period left: the response
-// may be almost ready, and the client may only have half-closed the connection.
+// follow reads the next request while another goroutine still handles one. If the read fails, it cancels the
+// in-flight request, but only after the duration left: the response may be almost ready, and the client may only have
+// half-closed the connection.
 func (c *conn) follow(left time.Duration) {
 	t := &turn{conn: c, early: true}
 	err := c.read(t)
@@ -50,8 +51,10 @@ func (c *conn) follow(left time.Duration) {
 		giveUp := time.AfterFunc(left, c.cancel)
 		defer giveUp.Stop()
 	}
-	before := <-c.ended
+	before := <-c.ended // the result of the previous request
 	t.early = false
+	// The previous request's error is the reason to close, unless the read has failed too and that error only reports
+	// the disconnect.
 	if before != nil && !(err != nil && c.gone(before)) {
 		err = before
 	}
@@ -66,8 +69,9 @@ func (c *conn) follow(left time.Duration) {
 	c.run(t)
 }
 
-// early sets t up to be read early, or waits if it is large and throttled.
-func (c *conn) early(t *turn) error {
+// prepareEarlyRead prepares to read a request while earlier ones are in flight, by charging it to earlyMemory. A
+// large request of a recently throttled client waits for the earlier ones instead.
+func (c *conn) prepareEarlyRead(t *turn) error {
 	if t.size > freeMemory && c.throttledLately() && !t.Ended() {
 		return t.Wait()
 	}
@@ -107,7 +111,7 @@ func (t *turn) Wait() (err error) {
 		err = t.conn.pipeline.last().Wait()
 	}
 	if err == nil {
-		t.conn.unmuted()
+		t.conn.awaitUnmuted()
 	}
 	if waits {
 		t.conn.readWithin(time.Now(), t.size)

@@ -42,43 +42,44 @@ type address struct {
 	computing *security.Queue // handshake queue; nil until first used
 }
 
-// places tracks the connection slots. The server's mu guards it.
-type places struct {
+// connSlots enforces the limits on the number of connections. Each open connection holds one slot. The server's mu
+// guards it.
+type connSlots struct {
 	most, each int // total and per-address limits; each is 0 if unlimited
 	open       int
 	addresses  map[netip.Addr]*address // those with connections
 }
 
-// take gives a connection a slot. At a limit it frees one if it can, and returns
-// the connection to evict.
-func (p *places) take(c *conn) (leaver *conn, err error) {
+// take gives a connection a slot. If the listener or the server is full, it tries to take the slot of a silent
+// connection (silent.go), and returns that connection for the caller to close.
+func (p *connSlots) take(c *conn) (evicted *conn, err error) {
 	if !c.proxied && p.full(c.from) {
 		return nil, errAddressFull
 	}
-	if l := c.listener; l.cfg.MaxConnections > 0 && l.places >= l.cfg.MaxConnections {
-		if leaver = l.makesRoom(c.from); leaver == nil {
+	if l := c.listener; l.cfg.MaxConnections > 0 && l.usedSlots >= l.cfg.MaxConnections {
+		if evicted = l.evictionCandidate(c.from); evicted == nil {
 			return nil, errListenerFull
 		}
 	} else if p.open >= p.most {
-		if leaver = c.s.makesRoom(c.from); leaver == nil {
+		if evicted = c.s.evictionCandidate(c.from); evicted == nil {
 			return nil, errFull
 		}
 	}
-	if leaver != nil {
-		p.leave(leaver)
+	if evicted != nil {
+		p.leave(evicted)
 	}
 	p.enter(c)
-	return leaver, nil
+	return evicted, nil
 }
 
 // full reports whether an address has reached max_connections_per_address.
-func (p *places) full(from netip.Addr) bool {
+func (p *connSlots) full(from netip.Addr) bool {
 	a := p.addresses[from]
 	return a != nil && p.each > 0 && a.open >= p.each
 }
 
 // identify moves a proxied connection to the address of its client.
-func (p *places) identify(c *conn, client netip.Addr) error {
+func (p *connSlots) identify(c *conn, client netip.Addr) error {
 	switch {
 	case c.address == nil: // it has been evicted, and ends soon
 	case p.full(client):
@@ -92,7 +93,7 @@ func (p *places) identify(c *conn, client netip.Addr) error {
 }
 
 // enter counts a connection as open and pending.
-func (p *places) enter(c *conn) {
+func (p *connSlots) enter(c *conn) {
 	from := p.addresses[c.from]
 	if from == nil {
 		from = &address{}
@@ -100,13 +101,13 @@ func (p *places) enter(c *conn) {
 	}
 	from.open++
 	p.open++
-	c.listener.places++
+	c.listener.usedSlots++
 	c.address = from
 	c.listener.silent.add(c)
 }
 
 // leave frees a connection's slot. It is idempotent.
-func (p *places) leave(c *conn) {
+func (p *connSlots) leave(c *conn) {
 	if c.address == nil {
 		return
 	}
@@ -114,13 +115,13 @@ func (p *places) leave(c *conn) {
 		delete(p.addresses, c.from)
 	}
 	p.open--
-	c.listener.places--
+	c.listener.usedSlots--
 	c.address = nil
 	p.spoke(c)
 }
 
-// spoke records that a connection has sent its first request.
-func (p *places) spoke(c *conn) { c.listener.silent.remove(c) }
+// spoke records that a connection is no longer silent, so that it cannot be evicted.
+func (p *connSlots) spoke(c *conn) { c.listener.silent.remove(c) }
 
 // newRate limits connections per second, with a burst of burst seconds' worth. It
 // returns nil for zero, which is unlimited.
@@ -169,8 +170,8 @@ func (r *rates) take(from netip.Addr, limit float64) bool {
 	return limiter.Allow()
 }
 
-// takeRate counts a new connection against connection_creation_rate. Its arguments are the
-// results of remote.
+// takeRate counts a new connection against connection_creation_rate. The quota is looked up by the client's exact
+// address, but charged to counted, which for IPv6 is its network; see remote.
 func (s *Server) takeRate(exact, counted netip.Addr) error {
 	limit := s.rates.limit(exact)
 	if limit <= 0 {

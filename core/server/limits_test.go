@@ -60,12 +60,12 @@ func TestConnectionsOfAnAddress(t *testing.T) {
 		require.Equal(t, 2, r.refused("max_connections_per_address"))
 		neighbour := r.pipeFrom("2001:db8:0:1::1")
 		neighbour.ask(quick(0), 4)
-		require.Len(t, r.places.addresses, 4)
+		require.Len(t, r.connSlots.addresses, 4)
 		for _, c := range append(six, second, other, third, neighbour) {
 			c.Close()
 		}
 		<-r.ends()
-		r.eventually(func() bool { r.mu.Lock(); defer r.mu.Unlock(); return len(r.places.addresses) == 0 }, "nothing is kept")
+		r.eventually(func() bool { r.mu.Lock(); defer r.mu.Unlock(); return len(r.connSlots.addresses) == 0 }, "nothing is kept")
 	})
 }
 
@@ -119,7 +119,7 @@ func TestSilenceIsDisplaced(t *testing.T) {
 			c.Close()
 		}
 		<-r.ends()
-		require.Zero(t, r.places.open)
+		require.Zero(t, r.connSlots.open)
 		require.Zero(t, r.listeners[0].silent.all.Len())
 	})
 }

@@ -41,11 +41,11 @@ type listener struct {
 	rate      *rate.Limiter        // nil: unlimited
 	proxies   proxyheader.Networks // may send a PROXY header
 
-	toldWaiting sync.Once
+	waitingLog sync.Once
 
 	// Guarded by the server's mu.
-	places int
-	silent silent
+	usedSlots int
+	silent    silent
 }
 
 // protocols returns the built-in protocols followed by others.
@@ -87,7 +87,7 @@ func (s *Server) choose() error {
 				cfg.Section, cfg.Protocol, cfg.Section))
 		}
 		if found && p.Open == nil {
-			errs = append(errs, cfg.notSecured())
+			errs = append(errs, cfg.rejectTransportKeys())
 		}
 		trusted := cfg.ProxyProtocol.Trusted
 		if len(trusted) == 0 {
@@ -120,17 +120,18 @@ func (l *listener) open(ctx context.Context) error {
 	return errors.Join(append(errs, err)...)
 }
 
-// ownKeys are the listener keys that only a transport uses.
-var ownKeys = []string{"certificate", "key", "client_ca", "client_auth"}
+// transportKeys are the configuration keys of a listener that only a transport uses. rejectTransportKeys lists their
+// values in the same order.
+var transportKeys = []string{"certificate", "key", "client_ca", "client_auth"}
 
-// notSecured rejects transport keys on a listener without a transport: whoever set
+// rejectTransportKeys rejects transport keys on a listener without a transport: whoever set
 // them believes that the listener is encrypted.
-func (l NamedListener) notSecured() error {
+func (l NamedListener) rejectTransportKeys() error {
 	var errs []error
 	for i, value := range []string{l.Certificate, l.Key, l.ClientCA, l.ClientAuth} {
 		if value != "" {
 			errs = append(errs, fmt.Errorf("%s%s: a listener with protocol %s is not encrypted; remove this setting, or set %sprotocol to an SSL protocol",
-				l.Section, ownKeys[i], l.Protocol, l.Section))
+				l.Section, transportKeys[i], l.Protocol, l.Section))
 		}
 	}
 	return errors.Join(errs...)
@@ -245,7 +246,7 @@ func (l *listener) admit(nc net.Conn) {
 		nc.Close()
 		return
 	}
-	leaver, err := s.places.take(c)
+	evicted, err := s.connSlots.take(c)
 	if err == nil {
 		c.begin()
 		s.conns[c] = struct{}{}
@@ -257,8 +258,8 @@ func (l *listener) admit(nc net.Conn) {
 		l.refuse(nc, err)
 		return
 	}
-	if leaver != nil {
-		leaver.displace()
+	if evicted != nil {
+		evicted.displace()
 	}
 	s.metrics.accepted.Inc()
 	go c.lead()
@@ -295,15 +296,15 @@ func (l *listener) refuse(nc net.Conn, why error) {
 func (l *listener) reportRefusal(client net.Addr, why error) {
 	s := l.s
 	s.metrics.refused.WithLabelValues(why.Error()).Inc()
-	l.tellAudit(kafkaHost(client), why)
-	s.toldFull.Do(func() {
+	l.auditRefusal(kafkaHost(client), why)
+	s.fullLog.Do(func() {
 		fields := []zap.Field{zap.String("listener", l.cfg.Name), zap.Stringer("client", client), zap.Int("connections", s.connections())}
 		s.log.Warn("refusing connections: "+why.Error()+" reached", append(fields, l.holders(why)...)...)
 	})
 }
 
-// tellAudit audits a connection closed before its client was identified. host starts with a slash.
-func (l *listener) tellAudit(host string, why error) {
+// auditRefusal audits a connection closed before its client was identified. host starts with a slash.
+func (l *listener) auditRefusal(host string, why error) {
 	if a := l.s.with.audit; a != nil {
 		a.ConnectionRefused(security.Requester{Principal: security.Anonymous, Host: host[1:], Listener: l.cfg.Name}, why)
 	}

@@ -18,9 +18,9 @@ func isLocalhost(listen string) bool {
 	return listen == DefaultConfig().Listen || strings.EqualFold(host, "localhost")
 }
 
-// openIPv6Loopback gives the listener its second socket, if it should have one. Call it after all
-// listeners are open, because one of them may be configured for that address. Nobody has asked for
-// the socket, so its absence is no error.
+// openIPv6Loopback gives the listener its second socket, if it should have one. Call it after all listeners are open,
+// because one of them may be configured for that address. The configuration does not ask for this socket, so a
+// failure to open it is not an error.
 func (l *listener) openIPv6Loopback(ctx context.Context) {
 	// A proxy that is trusted as 127.0.0.1 would not be trusted as ::1.
 	if !l.s.with.ipv6Loopback || len(l.proxies) > 0 || !isLocalhost(l.cfg.Listen) {

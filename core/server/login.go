@@ -1,5 +1,12 @@
 package server
 
+// This file covers the start of a connection: the TLS handshake and SASL authentication. Until a client is
+// identified, which means that it has sent its first request and authenticated where that is required, it has
+// tighter limits on time and memory.
+//
+// Handshakes are expensive, so the server also records how each attempt ends, in a security.Opening. An address
+// whose attempts mostly fail is throttled, and is called a suspect; see "Handshake throttling" in doc.go.
+
 import (
 	"context"
 	"errors"
@@ -44,7 +51,7 @@ func (c *conn) secure() error {
 		c.socket.turn = nil
 		c.socket.finished()
 		if err != nil {
-			return c.notSecure(ctx, err)
+			return c.handshakeError(ctx, err)
 		}
 		c.nc, c.caller.Principal = nc, who
 	}
@@ -59,8 +66,8 @@ func (c *conn) secure() error {
 	return nil
 }
 
-// notSecure classifies a handshake error.
-func (c *conn) notSecure(ctx context.Context, err error) error {
+// handshakeError classifies a handshake error.
+func (c *conn) handshakeError(ctx context.Context, err error) error {
 	switch {
 	case errors.Is(ctx.Err(), context.DeadlineExceeded), c.firstRequestDue():
 		return errFirstRequestTimeout
@@ -70,15 +77,15 @@ func (c *conn) notSecure(ctx context.Context, err error) error {
 	return fmt.Errorf("%w: %w", errInsecure, err)
 }
 
-// tellAudit audits a connection that the server closed before its client was
+// auditRefusal audits a connection that the server closed before its client was
 // identified. The session audits failures within requests.
-func (c *conn) tellAudit(err error) {
+func (c *conn) auditRefusal(err error) {
 	if c.known.Load() {
 		return
 	}
 	for _, told := range []error{errProxyHeader, errInsecure, errFirstRequestTimeout, wire.ErrFrameSize} {
 		if errors.Is(err, told) {
-			c.listener.tellAudit(c.caller.Host, err)
+			c.listener.auditRefusal(c.caller.Host, err)
 			return
 		}
 	}
@@ -88,7 +95,7 @@ func (c *conn) tellAudit(err error) {
 func (s *Server) turnstile(ctx context.Context, c *conn) *turnstile {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	own := security.NewQueue(computingEach(s.computing))
+	own := security.NewQueue(permitsPerAddress(s.computing))
 	if a := c.address; a != nil { // nil: it has been evicted, and closes soon
 		if a.computing == nil {
 			a.computing = own
@@ -103,41 +110,43 @@ func (s *Server) turnstile(ctx context.Context, c *conn) *turnstile {
 			suspect := suspects.Has(c.from)
 			if suspect {
 				s.metrics.suspected.Inc()
-				s.tellSuspect(c)
+				s.logSuspect(c)
 			}
 			return suspect
 		},
 	}
 }
 
-// tellSuspect logs a throttled address, at most once a minute.
-func (s *Server) tellSuspect(c *conn) {
-	s.toldSuspect.Do(func() {
+// logSuspect logs a throttled address, at most once a minute.
+func (s *Server) logSuspect(c *conn) {
+	s.suspectLog.Do(func() {
 		s.log.Warn("throttling handshakes from an IP address that repeatedly abandons or fails its connections",
 			zap.String("listener", c.listener.cfg.Name), zap.Stringer("client", c.from))
 	})
 }
 
-// loggedIn calls begins once the client has authenticated.
-func (c *conn) loggedIn() {
+// checkLoggedIn calls markBegun once the client has authenticated.
+func (c *conn) checkLoggedIn() {
 	if !c.begun && c.caller.Session != nil && c.caller.Session.LoggedIn() {
-		c.begins()
+		c.markBegun()
 	}
 }
 
-// begins records that the client has sent its first request and authenticated.
-func (c *conn) begins() {
+// markBegun records that the client has sent its first request and authenticated, and lifts the limit on the size of
+// its requests. Only the leader calls it.
+func (c *conn) markBegun() {
 	if c.begun {
 		return
 	}
 	c.begun = true
 	c.in.Limit(c.s.cfg.MaxFrameSize)
-	c.comesIn()
+	c.markIdentified()
 }
 
-// comesIn marks the client as identified. It is separate from begins because the reader
-// notices a slow authentication only with the next request.
-func (c *conn) comesIn() {
+// markIdentified protects the connection from eviction, and counts its attempt as a success. It is separate from
+// markBegun so that the goroutine that has handled the authentication can call it. If that request was slow, a
+// follower is already the leader, and would notice the result only when the next request arrives.
+func (c *conn) markIdentified() {
 	if c.known.Swap(true) {
 		return
 	}
@@ -147,7 +156,7 @@ func (c *conn) comesIn() {
 	}
 	c.s.mu.Lock()
 	c.user = user.String()
-	c.s.places.spoke(c)
+	c.s.connSlots.spoke(c)
 	c.s.mu.Unlock()
 	c.s.with.observer.Admitted(c.listener.cfg.Name, c.from)
 	if c.opening != nil {
@@ -156,7 +165,7 @@ func (c *conn) comesIn() {
 }
 
 // stranger reports whether the client used a handshake permit and is not yet identified.
-func (c *conn) stranger() bool { return c.opening != nil && !c.known.Load() }
+func (c *conn) unidentified() bool { return c.opening != nil && !c.known.Load() }
 
 // excuseSilence limits how long a connection without SASL counts as a stalled handshake while it
 // waits for its first use. A pool of such connections would otherwise keep its address throttled
@@ -165,7 +174,7 @@ func (c *conn) stranger() bool { return c.opening != nil && !c.known.Load() }
 // Until first_request_timeout has elapsed, it keeps the read deadline at or before that time, so that
 // await calls it again.
 func (c *conn) excuseSilence() {
-	if !c.stranger() {
+	if !c.unidentified() {
 		return
 	}
 	due := c.opened.Add(c.s.cfg.FirstRequestTimeout)
@@ -177,9 +186,9 @@ func (c *conn) excuseSilence() {
 	}
 }
 
-// judge records the outcome of such a client's connection attempt.
-func (c *conn) judge(err error) {
-	if !c.stranger() {
+// recordAttempt records how a connection has ended whose client used a handshake permit, but was never identified.
+func (c *conn) recordAttempt(err error) {
+	if !c.unidentified() {
 		return
 	}
 	failed, dispatched := errors.AsType[*dispatch.Error](err)
@@ -187,11 +196,11 @@ func (c *conn) judge(err error) {
 	case c.s.draining(), c.failedWithinLimit(), errors.Is(err, guard.ErrBudget), errors.Is(err, errLastResponse),
 		errors.Is(err, security.ErrUnavailable), errors.Is(err, context.DeadlineExceeded),
 		dispatched && levelOf(failed.Reason) > zap.DebugLevel:
-		c.opening.Void()
+		c.opening.Void() // does not count against the address
 	case dispatched, errors.Is(err, errLoginRefused), errors.Is(err, errInsecure), errors.Is(err, wire.ErrFrameSize):
-		c.opening.Lost()
+		c.opening.Lost() // the client broke the protocol, or was refused
 	default:
-		c.opening.Left()
+		c.opening.Left() // the client disconnected or stalled
 	}
 }
 

@@ -37,7 +37,7 @@ func newMetrics(reg prometheus.Registerer, s *Server) (*metrics, error) {
 		set.GaugeFunc("listener_connections", "Open connections, by listener.", prometheus.Labels{"listener": l.cfg.Name}, func() float64 {
 			s.mu.Lock()
 			defer s.mu.Unlock()
-			return float64(l.places)
+			return float64(l.usedSlots)
 		})
 	}
 	set.GaugeFunc("memory_budget_bytes", "Memory available to all in-flight requests, as set by memory_budget.", nil,

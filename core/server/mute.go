@@ -2,9 +2,8 @@ package server
 
 import "time"
 
-// mute delays a throttled client's next request by d (KIP-219). A shutdown ends the
-// delay, as does a disconnect with no request pending. It reports whether d is
-// positive.
+// mute records that a throttled client's next request must wait for d (KIP-219). awaitUnmuted does the waiting. mute
+// reports whether d is positive.
 func (c *conn) mute(d time.Duration) bool {
 	if d > 0 {
 		c.mutedUntil.Store(int64(c.age() + d))
@@ -15,12 +14,12 @@ func (c *conn) mute(d time.Duration) bool {
 // mutedFor is how long the connection stays muted; it is not positive if the connection may be read.
 func (c *conn) mutedFor() time.Duration { return time.Duration(c.mutedUntil.Load()) - c.age() }
 
-// unmuted waits until the connection may be read.
+// awaitUnmuted waits until the quota delay has passed, the connection is canceled, or the shutdown begins.
 //
-// A client may exit while its requests wait, and a throttle has no upper limit. Once such a connection has waited for
-// idle_timeout, its context is canceled, which ends this delay and all later ones. The waiting requests with acks=0
-// are still stored, and the first response closes the connection without being sent.
-func (c *conn) unmuted() {
+// A client may exit while its requests wait, and a throttle has no upper limit. Once the connection of such a client
+// has waited for idle_timeout, its context is canceled, which ends this delay and all later ones. The waiting
+// requests with acks=0 are still stored, and the first response closes the connection without being sent.
+func (c *conn) awaitUnmuted() {
 	left := c.mutedFor()
 	if left <= 0 {
 		return

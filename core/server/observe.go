@@ -21,7 +21,8 @@ func (unobserved) Admitted(string, netip.Addr)                    {}
 func (unobserved) TurnedAway(string, netip.Addr, error)           {}
 func (unobserved) WatchCertificates(string, problem.Certificates) {}
 
-// observeRefusal leaves out the limits on one address, which only that address can exhaust.
+// observeRefusal reports a connection that was refused because the server or the listener is full. It ignores the
+// limits per address, because reaching those affects no other client.
 func (l *listener) observeRefusal(client netip.Addr, why error) {
 	if errors.Is(why, errFull) || errors.Is(why, errListenerFull) {
 		l.s.with.observer.TurnedAway(l.cfg.Name, client, fmt.Errorf("%w reached", why))

@@ -52,7 +52,7 @@ import (
 // keeps its goroutine, its lease and its Caller, and joins conn.pipeline. The
 // follower, or else a new goroutine, becomes the leader, and conn.admit decides
 // when the next request may begin. Each request remembers its predecessor
-// (turn.before) and waits for it in conn.answer. An error travels along that chain
+// (turn.before) and waits for it in conn.respond. An error travels along that chain
 // to the leader, which closes the connection in conn.end.
 //
 // A client that was throttled recently does not yield, so that pipelining cannot
@@ -87,7 +87,7 @@ func (y *yielded) Ended() bool {
 	}
 }
 
-// Wait waits until they have, and returns the first error among them.
+// Wait waits until the request and all before it have ended, and returns the first error among them.
 func (y *yielded) Wait() error {
 	if y == nil {
 		return nil
@@ -118,8 +118,8 @@ func (p *pipeline) shrink(n int) error {
 	return nil
 }
 
-// dropClaims removes the claims of the requests that have been handled. Their client may have read
-// the response, and reacted to it, before they end.
+// dropClaims removes the claims (see handler.Overlap) of the requests that only have their response left to write.
+// The client may already have read such a response, so its next request can be a reaction to it, such as a retry.
 func (p pipeline) dropClaims() {
 	for _, y := range p {
 		if y.handled.Load() {
@@ -155,14 +155,15 @@ func (c *conn) makeRoom(t *turn) error {
 	if err := c.pipeline.shrink(0); err != nil {
 		return err
 	}
-	c.unmuted()
+	c.awaitUnmuted()
 	if c.s.draining() {
 		return errShutdown
 	}
 	return nil
 }
 
-// limitOverlap waits until t may be one more request in progress.
+// limitOverlap waits until few enough requests are in progress for t to begin. The limit is handler.MaxOverlap,
+// unless the previous request's handler has allowed more and one of the server's extraSlots is free.
 func (c *conn) limitOverlap(t *turn) error {
 	if c.pipeline.last().more {
 		if err := c.pipeline.shrink(requests.MaxSharedSyncOverlap(t.size) - 1); err != nil {
@@ -175,8 +176,8 @@ func (c *conn) limitOverlap(t *turn) error {
 	return c.pipeline.shrink(handler.MaxOverlap - 1)
 }
 
-// extraSlots is the number of requests that all connections together may have beyond handler.MaxOverlap.
-// It keeps the memory for which they are not charged to an eighth of the budget.
+// extraSlots is the number of requests that all connections together may have beyond handler.MaxOverlap. Each request
+// may hold freeMemory without being charged, so this number limits their uncharged memory to an eighth of the budget.
 func extraSlots(cfg Config) int64 { return cfg.MemoryBudget / 8 / freeMemory }
 
 var _ requests.SharedSyncOverlap = (*turn)(nil)

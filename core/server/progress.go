@@ -24,7 +24,7 @@ type progress struct {
 	timeout time.Duration
 	left    int64 // bytes that can still earn time
 	lease   *guard.Lease
-	yieldAt time.Time // from when the transfer ends if its lease is contended; zero: never
+	yieldAt time.Time // after this time, the transfer ends if others wait for its memory; zero: never
 }
 
 // newProgress tracks the transfer of size bytes, whose memory is charged to lease.
@@ -34,7 +34,8 @@ func newProgress(timeout time.Duration, size int, lease *guard.Lease) progress {
 	return progress{timeout: timeout, left: 2 * int64(size), lease: lease}
 }
 
-// newResponseProgress is newProgress for a response. It reduces lease to that response.
+// newResponseProgress is newProgress for a response. It first frees the memory of lease that the encoded response
+// does not need.
 func newResponseProgress(timeout time.Duration, answer *dispatch.Response, lease *guard.Lease) progress {
 	p := newProgress(timeout, answer.Size(), lease)
 	if !lease.Sending(answer.Memory()) {
@@ -43,7 +44,7 @@ func newResponseProgress(timeout time.Duration, answer *dispatch.Response, lease
 	return p
 }
 
-// yields reports whether the transfer may have to end for other requests.
+// yields reports whether the transfer may be ended early to free its memory for other requests.
 func (p *progress) yields() bool { return !p.yieldAt.IsZero() }
 
 // extend returns the deadline after n more bytes have moved. They earn the time that they

@@ -57,7 +57,7 @@ func (c *conn) identify() error {
 	err = c.s.takeRate(exact, counted)
 	if err == nil {
 		c.s.mu.Lock()
-		err = c.s.places.identify(c, counted)
+		err = c.s.connSlots.identify(c, counted)
 		c.s.mu.Unlock()
 	}
 	if err != nil {

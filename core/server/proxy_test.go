@@ -101,7 +101,7 @@ func TestProxyHeaderNamesTheClient(t *testing.T) {
 				c.Close()
 			}
 		}
-		r.eventually(func() bool { r.mu.Lock(); defer r.mu.Unlock(); return len(r.places.addresses) == 0 }, "no address is kept")
+		r.eventually(func() bool { r.mu.Lock(); defer r.mu.Unlock(); return len(r.connSlots.addresses) == 0 }, "no address is kept")
 	})
 }
 

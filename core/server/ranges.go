@@ -47,7 +47,7 @@ func (s *socket) writeRange(r *filerange.Range) error {
 	for {
 		n, err := r.Send(raw)
 		s.writeBy = s.writing.extend(s.writeBy, n)
-		if err == nil || !s.goesOn(err) {
+		if err == nil || !s.rearmAfter(err) {
 			return err
 		}
 	}

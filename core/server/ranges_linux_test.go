@@ -60,7 +60,7 @@ func TestUnreadRangeTimesOut(t *testing.T) {
 	s, _, r := rangeSocket(t)
 	s.finishBy(time.Now().Add(20 * time.Millisecond))
 	require.ErrorIs(t, s.writeRange(r), os.ErrDeadlineExceeded)
-	require.True(t, s.untaken.Load())
+	require.True(t, s.writeTimedOut.Load())
 }
 
 func TestRangeToAClosedConnection(t *testing.T) {

@@ -28,15 +28,17 @@ func warningFor(err error) string {
 const (
 	// refusalReminder is the time between two warnings about one client.
 	refusalReminder = 10 * time.Minute
-	// maxRefusedClients is more than the warnings that the limits allow in that time.
+	// maxRefusedClients is how many clients are remembered. It exceeds the number of warnings that the limits below
+	// allow within refusalReminder.
 	maxRefusedClients = 1024
-	// These are the warnings allowed at once, and then in each minute. The log drops a message after
-	// 100 lines in a minute. One host gets only a part, because it may invent client IDs without end.
+	// These limit the warnings per minute, and their bursts, for all clients and for one host. The log drops a
+	// message after 100 lines in a minute. One host gets only a part, because it may invent client IDs without end.
 	warningsOfAll, warningsOfHost = 50, 20
 )
 
-// refusedClients decides which refusals get a warning. A client that retries in a loop must not use up
-// the warnings of the others, so each is named once. One that a limit holds back is named at a later attempt.
+// refusedClients decides which refusals get a warning. A client that retries in a loop must not use up the warnings
+// of the others, so each client gets one warning per refusalReminder. If a rate limit suppresses a client's warning,
+// a later attempt of that client can still get it.
 type refusedClients struct {
 	mu    sync.Mutex
 	seed  maphash.Seed

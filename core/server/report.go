@@ -114,7 +114,7 @@ func (c *conn) report(err error) {
 	if reason == clientClosed || reason == shutdown {
 		return
 	}
-	c.tellAudit(err)
+	c.auditRefusal(err)
 	level, message := levelOf(reason), "connection closed"
 	failed, inRequest := errors.AsType[*dispatch.Error](err)
 	if warning := warningFor(err); warning != "" && inRequest && c.s.refusedClients.due(time.Now(), c.socket.RemoteAddr(), failed) {

@@ -52,7 +52,8 @@ type Server struct {
 	producers *fair.Gate
 	// computing limits concurrent handshake computation.
 	computing *security.CPULimiter
-	// drain ends when the shutdown begins, base when requests are abandoned.
+	// drain is canceled by beginDrain when the shutdown begins. base is the parent of all requests' contexts, and
+	// endCalls cancels it when the shutdown stops waiting for them.
 	drain, base          context.Context
 	beginDrain, endCalls context.CancelFunc
 
@@ -63,12 +64,12 @@ type Server struct {
 	withdrawn atomic.Bool // see withdraw.go
 	mu        sync.Mutex
 	conns     map[*conn]struct{}
-	places    places
+	connSlots connSlots
 	rates     *rates
 
-	toldSuspect, toldFull rate.Sometimes
-	toldNoResume          rate.Sometimes
-	refusedClients        *refusedClients // limits the log lines about clients that are disconnected without a response
+	suspectLog, fullLog rate.Sometimes
+	noResumeLog         rate.Sometimes
+	refusedClients      *refusedClients // limits the log lines about clients that are disconnected without a response
 }
 
 // collaborators are a server's optional dependencies.
@@ -115,9 +116,9 @@ func New(
 ) (*Server, error) {
 	s := &Server{
 		cfg: cfg, dispatch: d, budget: budget, node: node, log: log.Named("server"),
-		conns:  make(map[*conn]struct{}),
-		places: places{most: cfg.MaxConnections, each: cfg.MaxConnectionsPerAddress, addresses: map[netip.Addr]*address{}},
-		rate:   newRate(cfg.ConnectionRate, 1),
+		conns:     make(map[*conn]struct{}),
+		connSlots: connSlots{most: cfg.MaxConnections, each: cfg.MaxConnectionsPerAddress, addresses: map[netip.Addr]*address{}},
+		rate:      newRate(cfg.ConnectionRate, 1),
 
 		extraSlots: semaphore.NewWeighted(extraSlots(cfg)),
 		producers:  newProducerShare(cfg),
@@ -131,8 +132,8 @@ func New(
 	if err := errors.Join(cfg.Validate(), s.choose()); err != nil {
 		return nil, err
 	}
-	s.toldSuspect.Interval, s.toldFull.Interval = time.Minute, time.Minute
-	s.toldNoResume.Interval = time.Minute
+	s.suspectLog.Interval, s.fullLog.Interval = time.Minute, time.Minute
+	s.noResumeLog.Interval = time.Minute
 	s.refusedClients = newRefusedClients()
 	s.bulk = newBulk(&s.pool)
 	s.records.New = func() any { return bufio.NewWriterSize(nil, oneRecord) }
@@ -304,7 +305,7 @@ func wait(ctx context.Context, ended <-chan struct{}, d time.Duration) bool {
 func (s *Server) forget(c *conn) {
 	s.mu.Lock()
 	delete(s.conns, c)
-	s.places.leave(c)
+	s.connSlots.leave(c)
 	s.mu.Unlock()
 	s.running.Done()
 }

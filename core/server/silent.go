@@ -6,8 +6,9 @@ import (
 	"net/netip"
 )
 
-// silent holds a listener's connections that have not sent a request yet. The server's
-// mu guards it.
+// silent holds a listener's connections that have not sent a request, or not authenticated, yet. They are the only
+// ones that can be evicted when max_connections is reached. It finds both candidates quickly: the oldest connection,
+// and the address that has the most. "Eviction" in doc.go has the rules. The server's mu guards it.
 type silent struct {
 	all   *list.List // oldest first
 	of    map[netip.Addr]*crowd
@@ -100,10 +101,10 @@ func (s *silent) longest() *conn {
 	return nil
 }
 
-// makesRoom returns the listener's connection to evict for a new one from an address, or
+// evictionCandidate returns the listener's connection to evict for a new one from an address, or
 // nil. Large crowds are evicted sooner, so that a few addresses cannot lock out others by
 // filling all slots with connections younger than displaceAfter.
-func (l *listener) makesRoom(from netip.Addr) *conn {
+func (l *listener) evictionCandidate(from netip.Addr) *conn {
 	if c := l.silent.longest(); c != nil {
 		return c
 	}
@@ -113,15 +114,15 @@ func (l *listener) makesRoom(from netip.Addr) *conn {
 	return l.silent.sized[0].Front().Value.(*conn)
 }
 
-// makesRoom is listener.makesRoom across all listeners.
-func (s *Server) makesRoom(from netip.Addr) (leaver *conn) {
+// evictionCandidate is listener.evictionCandidate across all listeners.
+func (s *Server) evictionCandidate(from netip.Addr) (evicted *conn) {
 	for _, l := range s.listeners {
-		if c := l.silent.longest(); c != nil && (leaver == nil || c.opened.Before(leaver.opened)) {
-			leaver = c
+		if c := l.silent.longest(); c != nil && (evicted == nil || c.opened.Before(evicted.opened)) {
+			evicted = c
 		}
 	}
-	if leaver != nil {
-		return leaver
+	if evicted != nil {
+		return evicted
 	}
 	largest := s.listeners[0]
 	for _, l := range s.listeners {
@@ -129,5 +130,5 @@ func (s *Server) makesRoom(from netip.Addr) (leaver *conn) {
 			largest = l
 		}
 	}
-	return largest.makesRoom(from)
+	return largest.evictionCandidate(from)
 }

@@ -12,10 +12,12 @@ import (
 	"github.com/iggykafka/gateway/internal/util/proxyheader"
 )
 
-// socket reads and writes with lazy deadlines. Setting a deadline is expensive, so
-// the last one is kept while it is earlier than the real one. If it fires early, it
-// is reset and the I/O continues. socket is below the transport because crypto/tls
-// fails permanently after a write timeout.
+// socket is the TCP connection with the server's timeouts. A transport such as TLS runs on top of it.
+//
+// Setting a deadline on a net.Conn is expensive, and the real deadlines (readBy, writeBy) move with every request. So
+// the deadline that was last set on the Conn, the armed one, stays in place as long as it is not later than the real
+// one. If it fires too early, socket sets it again and continues the I/O. This has to happen below the transport,
+// because crypto/tls fails permanently after a write timeout.
 //
 // One goroutine may read while another writes.
 type socket struct {
@@ -45,14 +47,15 @@ type socket struct {
 	spare  time.Duration
 	held   *wire.Buffer // buffered writes; nil: unbuffered
 	broken error        // permanent write error
-	// untaken is set if broken is a timeout: the client is not reading.
-	untaken atomic.Bool
+	// writeTimedOut is set if broken is a timeout: the client is not reading.
+	writeTimedOut atomic.Bool
 }
 
 // past is an expired deadline.
 var past = time.Unix(1, 0)
 
-// Read waits for data until readBy, and then fails with os.ErrDeadlineExceeded.
+// Read waits for data until readBy, and then fails with os.ErrDeadlineExceeded. During the handshake, it gives up its
+// CPU permit while it waits, and takes one again before the transport processes the data.
 func (s *socket) Read(p []byte) (int, error) {
 	if s.turn == nil {
 		return s.read(p)
@@ -74,9 +77,9 @@ func (s *socket) read(p []byte) (n int, err error) {
 		n = copy(p, s.unread)
 		s.unread = s.unread[n:]
 	case s.ahead.buffer != nil:
-		n, err = s.fromAhead(p)
+		n, err = s.readBuffered(p)
 	default:
-		n, err = s.notAhead(p)
+		n, err = s.readUnbuffered(p)
 	}
 	if !s.started && n > 0 {
 		s.started, s.strayHeader = true, proxyheader.Starts(p[:n])
@@ -92,6 +95,7 @@ func (s *socket) RemoteAddr() net.Addr {
 	return s.Conn.RemoteAddr()
 }
 
+// fromConn reads from the Conn, and continues if the armed deadline fires before readBy.
 func (s *socket) fromConn(p []byte) (int, error) {
 	if s.readArmed.IsZero() || s.readArmed.After(s.readBy) {
 		s.armRead()
@@ -111,7 +115,7 @@ func (s *socket) fromConn(p []byte) (int, error) {
 	}
 }
 
-// postponeRead moves the read deadline by a time for which the server has not read.
+// postponeRead extends the read deadline by d, a time during which the server itself was not reading.
 func (s *socket) postponeRead(d time.Duration) { s.readBy = s.readBy.Add(d) }
 
 func (s *socket) armRead() {
@@ -171,15 +175,15 @@ func (s *socket) write(p []byte) (n int, err error) {
 		if err == nil {
 			return n, nil
 		}
-		if !s.goesOn(err) {
+		if !s.rearmAfter(err) {
 			return n, err
 		}
 	}
 }
 
-// atOnce is the maximum number of pieces per system call. net.Conn retains 16 bytes
+// maxPiecesPerWrite is the maximum number of pieces per system call. net.Conn retains 16 bytes
 // for each until it is closed.
-const atOnce = 64
+const maxPiecesPerWrite = 64
 
 // writePieces writes and consumes pieces. It fails as Write does.
 func (s *socket) writePieces(pieces net.Buffers) error {
@@ -194,7 +198,7 @@ func (s *socket) writePieces(pieces net.Buffers) error {
 	}
 	s.beginWrite()
 	for len(pieces) > 0 {
-		some := pieces[:min(len(pieces), atOnce)]
+		some := pieces[:min(len(pieces), maxPiecesPerWrite)]
 		pieces = pieces[len(some):]
 		for {
 			n, err := some.WriteTo(s.Conn) // consumes what it writes
@@ -202,7 +206,7 @@ func (s *socket) writePieces(pieces net.Buffers) error {
 			if err == nil {
 				break
 			}
-			if !s.goesOn(err) {
+			if !s.rearmAfter(err) {
 				return err
 			}
 		}
@@ -217,13 +221,13 @@ func (s *socket) beginWrite() {
 	}
 }
 
-// goesOn reports whether a failed write has time left, and if so resets its
+// rearmAfter reports whether a failed write has time left, and if so resets its
 // deadline. The caller holds mu.
-func (s *socket) goesOn(err error) bool {
+func (s *socket) rearmAfter(err error) bool {
 	late := errors.Is(err, os.ErrDeadlineExceeded)
 	if !late || !time.Now().Before(s.writeBy) || s.givenUp() {
 		s.broken = err
-		s.untaken.Store(late)
+		s.writeTimedOut.Store(late)
 		return false
 	}
 	s.armWrite()
@@ -288,7 +292,7 @@ func (s *socket) flush() {
 // Close closes the connection. After a write timeout it discards unsent data,
 // which would otherwise hold megabytes of kernel memory for minutes.
 func (s *socket) Close() error {
-	if tcp, ok := s.Conn.(interface{ SetLinger(int) error }); ok && s.untaken.Load() {
+	if tcp, ok := s.Conn.(interface{ SetLinger(int) error }); ok && s.writeTimedOut.Load() {
 		tcp.SetLinger(0)
 	}
 	return s.Conn.Close()

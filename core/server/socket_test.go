@@ -145,7 +145,7 @@ func TestPiecesInTime(t *testing.T) {
 			<-taken
 			require.Equal(t, 3*time.Second, time.Since(began))
 			require.ErrorIs(t, s.writePieces(answer()), os.ErrDeadlineExceeded, "nothing follows half of a write")
-			require.True(t, s.untaken.Load())
+			require.True(t, s.writeTimedOut.Load())
 			far.Close()
 		})
 	}
@@ -165,8 +165,8 @@ func TestPiecesOverSockets(t *testing.T) {
 	require.NoError(t, err)
 	s := &socket{Conn: near, spare: patience}
 	var want []byte
-	pieces := make(net.Buffers, 2*atOnce) // all of the first are empty
-	for i := range 10 * atOnce {
+	pieces := make(net.Buffers, 2*maxPiecesPerWrite) // all of the first are empty
+	for i := range 10 * maxPiecesPerWrite {
 		piece := bytes.Repeat([]byte{byte(i)}, i*7%9000)
 		want = append(want, piece...)
 		pieces = append(pieces, piece)

@@ -6,7 +6,8 @@ import (
 	"github.com/iggykafka/gateway/core/wire"
 )
 
-// handlerStack is the size of a frame that makes a goroutine's stack large enough for a Produce or Fetch request.
+// handlerStack is the size of a stack frame that makes a goroutine's stack large enough for a Produce or Fetch
+// request.
 const handlerStack = 12 << 10
 
 // growStack makes the stack of a new leader large enough for a Produce or Fetch request, in one step.

@@ -8,29 +8,34 @@ import (
 	"github.com/iggykafka/gateway/core/security"
 )
 
-// A handshake costs far more CPU than most requests: a millisecond for an RSA
-// signature. So computing one requires a permit (a turn), which leaves the other CPUs
-// to established clients. No permit is held while waiting for the client. An address
-// has one queue entry per permit that it may hold, so more connections gain it nothing;
-// they queue among themselves for those entries. An address that keeps abandoning
-// connections goes through the throttled queue (Suspects). A client that disconnects
-// while queued uses no permit.
+// A handshake costs far more CPU than most requests: a millisecond for an RSA signature. So each step of its
+// computation needs a permit, and the limited number of permits leaves the other CPUs to established clients. No
+// permit is held while waiting for the client.
+//
+// To get a permit, a connection passes up to three queues:
+//
+//   - The queue of its own address, which admits only as many connections as one address may have permits. Opening
+//     more connections therefore gains an address nothing.
+//   - The queue that all throttled addresses share (Suspects), if its address keeps abandoning connections.
+//   - The queue of all addresses.
+//
+// A client that disconnects while queued uses no permit.
 
-// computingEach is the number of permits that one address may hold at once.
-func computingEach(all *security.CPULimiter) int { return max(1, all.Slots()/2) }
+// permitsPerAddress is the number of permits that one address may hold at once.
+func permitsPerAddress(all *security.CPULimiter) int { return max(1, all.Slots()/2) }
 
 // turnstile acquires one connection's handshake permits.
 type turnstile struct {
-	ctx     context.Context
-	own     *security.Queue // the address's queue
-	all     *security.CPULimiter
-	opening *security.Opening
-	suspect func() bool // whether the address is throttled
-	gone    func() bool // whether the client has disconnected
-	inside  bool
-	inLane  bool // it uses the throttled queue
-	turns   int  // permits acquired so far
-	began   time.Time
+	ctx            context.Context
+	own            *security.Queue // the address's queue
+	all            *security.CPULimiter
+	opening        *security.Opening
+	suspect        func() bool // whether the address is throttled
+	gone           func() bool // whether the client has disconnected
+	inside         bool
+	throttledQueue bool // it uses the throttled queue
+	turns          int  // permits acquired so far
+	began          time.Time
 }
 
 // enter waits for a permit.
@@ -43,7 +48,7 @@ func (t *turnstile) enter() error {
 		return err
 	}
 	if err := t.advance(); err != nil {
-		t.own.Give(t.inLane)
+		t.own.Give(t.throttledQueue)
 		return err
 	}
 	t.all.Yield() // in a flood, permits would run back to back on one thread
@@ -52,27 +57,28 @@ func (t *turnstile) enter() error {
 	return nil
 }
 
-// often is the number of permits after which a client queues last within its address. A
+// manyPermits is the number of permits after which a client queues last within its address. A
 // handshake needs two or three, or a few more for a long certificate chain. A client that
 // sends single bytes needs one per byte, and could otherwise starve new connections.
-const often = 16
+const manyPermits = 16
 
+// rank returns the connection's priority in the queue of its address.
 func (t *turnstile) rank() security.Rank {
 	switch {
 	case t.turns == 0:
 		return security.Before
-	case t.turns < often:
+	case t.turns < manyPermits:
 		return security.Begun
 	}
 	return security.Often
 }
 
-// advance waits in the queue shared by all addresses.
+// advance waits in the throttled queue if the address is throttled, and then in the queue shared by all addresses.
 func (t *turnstile) advance() error {
 	if t.gone() {
 		return net.ErrClosed
 	}
-	if t.inLane = t.suspect(); t.inLane {
+	if t.throttledQueue = t.suspect(); t.throttledQueue {
 		if err := t.all.Suspects.Take(t.ctx); err != nil {
 			return err
 		}
@@ -83,7 +89,7 @@ func (t *turnstile) advance() error {
 		err = net.ErrClosed
 	}
 	if err != nil {
-		t.giveLane(0)
+		t.leaveThrottledQueue(0)
 	}
 	return err
 }
@@ -96,12 +102,13 @@ func (t *turnstile) leave() {
 	t.inside = false
 	t.opening.Waits()
 	t.all.Give()
-	t.giveLane(time.Since(t.began))
-	t.own.Give(t.inLane)
+	t.leaveThrottledQueue(time.Since(t.began))
+	t.own.Give(t.throttledQueue)
 }
 
-func (t *turnstile) giveLane(used time.Duration) {
-	if t.inLane {
+// leaveThrottledQueue leaves the throttled queue, if the connection has used it. used is how long the permit was held.
+func (t *turnstile) leaveThrottledQueue(used time.Duration) {
+	if t.throttledQueue {
 		t.all.Suspects.Give(used)
 	}
 }

@@ -5,12 +5,14 @@ import (
 	"time"
 )
 
-// watch detects a slow request. Its timer fires every lookAhead while there are
-// requests. Setting and stopping it for each request would make the runtime scan the
-// timers of all connections every lookAhead.
+// watch detects a request that has been in flight for longer than lookAhead. Such a request is overdue, and gets a
+// follower (follower.go).
 //
-// A quiet connection, whose requests are further apart than that, sets the timer for each
-// request anyway. It stops the timer too, which saves the goroutine that the timer would start.
+// On a busy connection, the timer stays set between requests, and fires about every lookAhead. Setting and stopping
+// it for each request would make the runtime scan the timers of all connections every lookAhead.
+//
+// A connection is quiet if its requests begin more than lookAhead apart. It has to set the timer for each request
+// anyway. It also stops the timer after each, which saves the goroutine that the timer would start.
 type watch struct {
 	timer *time.Timer
 	// began is the in-flight request's start time, in nanoseconds since opened plus
@@ -36,9 +38,9 @@ func (w *watch) begins(now time.Duration) {
 	}
 }
 
-// tells marks the in-flight request as overdue, and reports whether this call changed
-// it.
-func (w *watch) tells() bool {
+// markOverdue marks the in-flight request as overdue without waiting for the timer. It returns false if there is no
+// request, or if it was already overdue. After true, the caller must start the follower.
+func (w *watch) markOverdue() bool {
 	began := w.began.Load()
 	return began > 0 && w.began.CompareAndSwap(began, overdue)
 }
@@ -51,15 +53,16 @@ func (w *watch) ends() bool {
 	return w.began.Swap(0) == overdue
 }
 
-// looks is called by the timer. It returns true once for each request that becomes
+// timerFired is called by the timer. It returns true once for each request that becomes
 // overdue.
-func (w *watch) looks(now func() time.Duration) bool {
+func (w *watch) timerFired(now func() time.Duration) bool {
 	for {
 		began := w.began.Load()
 		if began <= 0 { // no request, or already reported
 			w.armed.Store(false)
-			// A request may have begun just before the store, relying on the timer. Or it
-			// began just after, and the timer has already fired again.
+			// A request may have begun between the load and the store above. It saw armed as true and did not set the
+			// timer, so this call must watch it. But if armed is true again, a request began after the store and has
+			// set the timer itself.
 			if w.began.Load() <= 0 || w.armed.Swap(true) {
 				return false
 			}

@@ -17,7 +17,7 @@ func TestWatch(t *testing.T) {
 		now := func() time.Duration { return time.Since(opened) }
 		var w watch
 		w.timer = time.AfterFunc(time.Hour, func() {
-			if w.looks(now) {
+			if w.timerFired(now) {
 				told++
 			}
 		})
@@ -31,7 +31,7 @@ func TestWatch(t *testing.T) {
 			lasts(lookAhead)
 			require.Equal(t, i+1, told)
 			// A check that was delayed between its two reads of began.
-			require.False(t, w.looks(now))
+			require.False(t, w.timerFired(now))
 			require.True(t, w.ends())
 		}
 		for range 100 {
@@ -41,12 +41,12 @@ func TestWatch(t *testing.T) {
 		require.Equal(t, 3, told)
 		lasts(lookAhead)
 		require.Equal(t, 4, told, "the timer runs")
-		require.False(t, w.tells(), "it has been told of")
+		require.False(t, w.markOverdue(), "it has been told of")
 		require.True(t, w.ends())
-		require.False(t, w.tells(), "there is none")
+		require.False(t, w.markOverdue(), "there is none")
 		for range 3 {
 			w.begins(now())
-			require.True(t, w.tells())
+			require.True(t, w.markOverdue())
 			time.Sleep(2 * lookAhead)
 			require.True(t, w.ends())
 		}

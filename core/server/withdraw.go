@@ -10,15 +10,17 @@ import (
 	"github.com/iggykafka/gateway/internal/util/backoff"
 )
 
-// A gateway whose store needs an operator must not keep its clients. The volume may already have moved
-// to a spare, and a client looks up the address again only once it has lost its connection. The server
-// therefore closes its connections and sockets, so that clients and load balancers are refused. The
-// process stays, to report the cause, and listens again if the store works after all.
+// A store is stranded if it cannot work again without an operator. The gateway must then get rid of its clients: the
+// volume may already have moved to a spare gateway, and a client looks up the address again only once it has lost its
+// connection. The server therefore withdraws: it closes its connections and listening sockets, so that clients and
+// load balancers are refused. The process keeps running to report the cause, and listens again if the store works
+// after all.
 
 // withdrawInterval is how often the server asks whether it must withdraw.
 const withdrawInterval = time.Second
 
-// watchForStranding must be called before the listeners accept.
+// watchForStranding makes the listening sockets pausable, and starts to poll the store's state. It must be called
+// before the listeners accept.
 func (s *Server) watchForStranding() {
 	var sockets []*pausableListener
 	for _, l := range s.listeners {
@@ -49,7 +51,8 @@ func (s *Server) withdrawWhileStranded(sockets []*pausableListener) {
 	}
 }
 
-// withdraw is repeated, and so also ends a connection that was just being accepted.
+// withdraw closes all sockets and connections. It runs at every poll while the store is stranded, so it also closes a
+// connection that was just being accepted the last time.
 func (s *Server) withdraw(sockets []*pausableListener, cause error) {
 	if !s.withdrawn.Swap(true) {
 		s.log.Error("closing all connections and listeners, so that clients look for another gateway", zap.Error(cause))
@@ -66,7 +69,7 @@ func (s *Server) withdraw(sockets []*pausableListener, cause error) {
 func (s *Server) resume(sockets []*pausableListener) {
 	for _, socket := range sockets {
 		if err := socket.resume(); err != nil && !socket.optional {
-			s.toldNoResume.Do(func() { s.log.Error("cannot listen again; will retry", zap.Error(err)) })
+			s.noResumeLog.Do(func() { s.log.Error("cannot listen again; will retry", zap.Error(err)) })
 			return
 		}
 	}
@@ -101,6 +104,7 @@ func (l *pausableListener) Accept() (net.Conn, error) {
 		if socket == nil {
 			return nil, net.ErrClosed
 		}
+		// If Accept has failed because pause closed the socket, wait for the next socket and try again.
 		if nc, err := socket.Accept(); err == nil || l.await() == socket {
 			return nc, err
 		}
