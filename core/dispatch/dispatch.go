@@ -21,8 +21,8 @@ import (
 
 // Limits bound one request.
 type Limits struct {
-	// MaxFrame is the maximum size of a response in bytes, excluding its length
-	// prefix. The largest of its handler.Spec.Parts has the same limit for itself.
+	// MaxFrame is the maximum size of a response in bytes, excluding its length prefix. The response's largest part
+	// (see handler.Spec.Parts) does not count towards it, but must not exceed it either.
 	MaxFrame int
 	// RequestMemory is the maximum size of a decoded request body in bytes.
 	RequestMemory int64
@@ -305,7 +305,8 @@ func (d *Dispatcher) handle(ctx context.Context, r *route, from *Caller, call ha
 		ctx = r.spec.Received(ctx, req)
 	}
 	call.Served, call.Wrapped = r.served, len(r.wrappedBy) > 0
-	// Any code around the handler would mistake the placeholder of a file range for data.
+	// A handler may send records straight from a file, and then puts a placeholder into its response (ranges.go). Any
+	// code around the handler would mistake that placeholder for data.
 	from.memory.acceptsRanges = from.SendsRanges && !call.Wrapped && len(r.chain) == 0
 	call.Overlap = r.overlapOf(from) // nil unless the connection's next request may start early
 	if r.audited && call.Audit != nil {

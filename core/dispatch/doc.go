@@ -2,8 +2,12 @@
 // response. It parses the header, looks up the handler, checks the version,
 // validates and decodes the body, calls the handler and encodes the result.
 //
-// This package is for the gateway's own server, and for programs that list their modules
-// themselves. Plugins add middleware with plugin.Around.
+// This package is for the gateway's own server, and for programs that list their modules themselves. Such a program
+// needs only [Module]. Plugins add middleware with plugin.Around.
+//
+// Module builds a [Table] from the handlers, and a [Dispatcher] from that. The server keeps a [Caller] for each
+// connection, calls [Dispatcher.Dispatch] for each request, and writes and releases the [Response]. The interfaces
+// [Session], [Forwarder] and [Traffic] connect SASL, other gateways and the counts of records.
 //
 // What the dispatcher needs to know about an API is in its handler's Spec,
 // collected once into a [Table]. The main exception is roles.go. For handlers that

@@ -39,7 +39,7 @@ func (m *memory) Reserve(ctx context.Context, bytes int64) error { return m.leas
 
 func (m *memory) ForFilters() filtermem.Memory { return m.lease.ForFilters() }
 
-// Return serves budget.Return.
+// Return frees reserved bytes that the handler no longer uses. Handlers reach it through budget.Return.
 func (m *memory) Return(bytes int64) { m.lease.Return(bytes) }
 
 func (m *memory) Buffer(ctx context.Context, n int) ([]byte, error) {

@@ -10,10 +10,12 @@ import (
 	"github.com/iggykafka/gateway/internal/health/problem"
 )
 
-// This file shows each request and its final result to the observer, which lists the gateway's
-// problems. Like the counts of traffic, that works with any handler, middleware or backend.
+// This file shows each request and its final result to the observer, which lists requests that keep failing among the
+// gateway's problems. The observer sees only requests and responses, so it works with any handler, middleware or
+// backend.
 
-// beginObserving leaves out the gateway's own requests, whose senders report their own problems.
+// beginObserving reports the start of a request. It skips the requests that the gateway makes itself, because their
+// senders report their own problems.
 func (d *Dispatcher) beginObserving(from *Caller, req kmsg.Request) {
 	if d.observer != nil && !from.Listener.Internal {
 		from.stats.observed = true
@@ -21,7 +23,7 @@ func (d *Dispatcher) beginObserving(from *Caller, req kmsg.Request) {
 	}
 }
 
-// endObserving reports a result. began is the time since started.
+// endObserving reports a result. began is the request's start, measured from the package variable started.
 func (d *Dispatcher) endObserving(ctx context.Context, from *Caller, req kmsg.Request, resp kmsg.Response, err error, began, took time.Duration) {
 	if !from.stats.observed {
 		return

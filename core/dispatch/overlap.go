@@ -10,8 +10,9 @@ import (
 // file tells the server which requests may do so.
 
 // Overlap reports whether requests for an API may overlap on a connection; see [handler.Overlap].
-// If the handler allows it but middleware does not, serialBy is that middleware's name, as
-// [Table.Chain] lists it. If a replacement does not, it is the replacement's Origin.
+//
+// If the API's own handler allows overlap but other code prevents it, serialBy names that code: a middleware by its
+// name in [Table.Chain], or a replacement handler by its handler.Spec.Origin. Otherwise serialBy is empty.
 func (t *Table) Overlap(key int16) (overlaps bool, serialBy string) {
 	e := t.entries[key]
 	return e.overlaps, e.serialBy

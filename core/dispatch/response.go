@@ -112,8 +112,9 @@ func (a *Response) finish() {
 // payloadSize returns the length in bytes without the prefix.
 func (a *Response) payloadSize() int { return a.size - wire.PrefixSize }
 
-// fits reports whether the encoded resp may be sent. Its largest part counts separately. A Fetch response must have
-// the next batch, or its consumer would never get past that, and the client decides how many other partitions it lists.
+// fits reports whether the encoded resp is within limit. The largest part and the rest of the response may each have
+// up to limit bytes. The reason is Fetch: its response must contain the next batch, however large, or the consumer
+// would never get past it. The size of the rest depends on how many partitions the client has listed.
 func (a *Response) fits(r *route, resp kmsg.Response, limit int) bool {
 	if a.payloadSize() <= limit || r.spec.Parts == nil {
 		return a.payloadSize() <= limit

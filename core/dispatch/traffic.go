@@ -69,7 +69,8 @@ type producedPartition struct {
 	index int32
 }
 
-// acceptedPartitions returns nil if every batch was accepted, so that the usual request allocates nothing.
+// acceptedPartitions returns the partitions whose batches the response acknowledges. It returns nil if every batch
+// was accepted, so that the usual request allocates nothing.
 func acceptedPartitions(req *kmsg.ProduceRequest, resp *kmsg.ProduceResponse) map[producedPartition]bool {
 	if resp == nil {
 		return nil
@@ -108,7 +109,8 @@ func countFetched(to Traffic, m *memory, resp *kmsg.FetchResponse) {
 	}
 }
 
-// countAcquired leaves out the records that share a batch with the acquired ones.
+// countAcquired counts the records that a ShareFetch response has acquired for its consumer. The response holds whole
+// batches, whose other records do not count.
 func countAcquired(to Traffic, resp *kmsg.ShareFetchResponse) {
 	for i := range resp.Topics {
 		t := &resp.Topics[i]

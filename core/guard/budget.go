@@ -29,9 +29,9 @@ var ErrBudget = errors.New("memory budget exhausted")
 type Budget struct {
 	total   int64
 	wait    time.Duration
-	onTime  int64 // total minus the part for early requests
-	sem     *fair.Semaphore
-	early   *semaphore.Weighted
+	onTime  int64                 // the size of the main budget: total minus the part for early requests
+	sem     *fair.Semaphore       // the main budget
+	early   *semaphore.Weighted   // the part for early requests
 	elastic *elasticShare         // its memory is also charged to sem
 	unread  *semaphore.Weighted   // the allowance of [Lease.Sending]; also charged to sem
 	partial *semaphore.Weighted   // the allowance of uploads that will reserve more; also charged to sem
@@ -40,7 +40,7 @@ type Budget struct {
 	used           atomic.Int64
 	arriving       atomic.Int64 // the part of used that uploads hold
 	waiting        atomic.Int64 // reservations that are waiting for sem
-	queued         atomic.Int64 // those of them that have priority
+	queued         atomic.Int64 // those of them in awaitInOrder, which excludes uploads
 	waits, refused atomic.Uint64
 	waited         atomic.Int64 // nanoseconds
 }
@@ -61,7 +61,8 @@ func (b *Budget) Stats() Stats {
 	}
 }
 
-// RecordWait adds to the statistics a wait for a share of the budget that the caller manages.
+// RecordWait adds a wait to [Budget.Stats]. It is for callers that manage a share of the budget themselves, as the
+// server does for producers.
 func (b *Budget) RecordWait(waited time.Duration, refused bool) {
 	b.waits.Add(1)
 	b.waited.Add(int64(waited))
@@ -87,8 +88,8 @@ func NewBudget(total, early int64, wait time.Duration) *Budget {
 // Lease returns a lease for one request. It is not safe for concurrent use.
 func (b *Budget) Lease() Lease { return Lease{budget: b} }
 
-// LeaseAbove returns a lease whose first free bytes are not charged, so that a
-// small request never waits behind large ones.
+// LeaseAbove is like Lease, but the request may use as many bytes as free says before the budget is charged. A small
+// request then never waits behind large ones.
 func (b *Budget) LeaseAbove(free int64) Lease { return Lease{budget: b, free: free, left: free} }
 
 // Lease is one request's share of a Budget. The zero Lease charges nothing.
@@ -96,7 +97,7 @@ type Lease struct {
 	budget  *Budget
 	free    int64 // uncharged allowance; left is its unused part
 	left    int64
-	held    int64
+	held    int64 // charged to the main budget
 	elastic int64 // the part of held that is charged to the elastic share
 	unread  int64 // the part of held that is charged to the allowance for unread responses
 	sending bool  // only the response is left
@@ -142,10 +143,9 @@ func (l *Lease) releaseEarly(n int64) {
 	l.early -= n
 }
 
-// Reserve charges n more bytes to the lease. It fails with ErrBudget after the
-// budget's wait time, or with the context's error when ctx ends. Earlier
-// reservations stay held. A Produce request with acks=0 waits longer, and
-// also if ctx has ended.
+// Reserve charges n more bytes to the lease. It fails with ErrBudget after the budget's wait time, or with the
+// context's error when ctx ends. Earlier reservations stay held. A Produce request with acks=0, which is never
+// retried, waits for an additional grace period, and keeps waiting after ctx has ended.
 func (l *Lease) Reserve(ctx context.Context, n int64) error {
 	if l.filtered.Held() > 0 {
 		return l.ForFilters().Reserve(ctx, l.filtered.Key(), n)
@@ -190,7 +190,7 @@ func (l *Lease) reserve(ctx context.Context, n int64) error {
 	case l.upload == nil && b.sem.TryAcquire(n), l.upload != nil && b.sem.TryAcquireSpare(n):
 		l.hold(n)
 		return nil
-	case n > b.onTime-l.held: // it would wait for itself
+	case n > b.onTime-l.held: // it would not fit even if all other requests ended
 		return b.refuseTooLarge(l.held + n)
 	}
 	b.waits.Add(1)
@@ -202,6 +202,7 @@ func (l *Lease) reserve(ctx context.Context, n int64) error {
 	case err == nil:
 		l.hold(n)
 		return nil
+	// An ended context is the cause, except for an arrived request with a grace period, whose wait ignores ctx.
 	case ctx.Err() != nil && (l.upload != nil || !grace.Granted(ctx)):
 		return ctx.Err()
 	}
@@ -231,8 +232,9 @@ func (l *Lease) await(ctx context.Context, n int64) error {
 	if b.awaitInOrder(ctx, n) == nil {
 		return nil
 	}
-	// For the grace period it gives up its priority, or all other requests would be refused behind it. It stays
-	// ahead of the uploads and may use their reserve, because they may be waiting for the memory that it holds.
+	// During its grace period, the request leaves the ordered queue. Otherwise all requests behind it would time out.
+	// It still goes before the uploads and may use their reserve, because they may be waiting for the memory that it
+	// holds.
 	ctx, end := grace.WithTimeout(ctx, 0)
 	defer end()
 	return b.sem.AcquireFree(ctx, n)
@@ -277,17 +279,19 @@ func (l *Lease) Return(n int64) {
 // Held returns the bytes charged to the lease.
 func (l *Lease) Held() int64 { return l.held + l.early + l.filtered.Held() }
 
-// Sending reduces the lease to an encoded response that occupies n bytes. Only Release may
-// follow. The client decides how long a response stays in memory, so responses that are
-// not elastic have an allowance of an eighth of the budget. Sending reports whether this
-// one fits. If not, the caller must give the response up when the lease is contended.
+// Sending frees all of the lease's memory except what the encoded response needs, which occupies n bytes. After it,
+// the lease may reserve nothing more.
+//
+// A response stays in memory until its client has read it, which can take long. So all unread responses that are not
+// elastic share an allowance of an eighth of the main budget. Sending reports whether this response fits into the
+// allowance. If not, the caller must abandon the response once [Lease.Contended] is true.
 func (l *Lease) Sending(n int64) (fits bool) {
 	l.sending = true
 	if spare := l.early - max(0, n-l.free); l.early > 0 && spare > 0 {
 		l.releaseEarly(spare)
 	}
 	fits = l.leaveFilterShare(max(0, n-l.free))
-	fixed := l.held - l.elastic
+	fixed := l.held - l.elastic // elastic memory has its own limit, and stays held
 	if fixed == 0 {
 		return fits
 	}
@@ -302,9 +306,9 @@ func (l *Lease) Sending(n int64) (fits bool) {
 	return fits
 }
 
-// Contended reports whether the lease holds memory while other requests are waiting for the
-// budget. Elastic memory and a response that fits its allowance do not count. A request that is
-// still being read does not have to give way to uploads.
+// Contended reports whether the lease holds memory while other requests are waiting for the budget. Elastic memory
+// and a response that fits its allowance do not count. Waiting uploads count only once the lease's response is being
+// sent, so that one upload is not disconnected for another.
 func (l *Lease) Contended() bool {
 	if l.filtered.Held() > 0 && l.budget.filters.Contended() {
 		return true

@@ -50,6 +50,7 @@ const (
 	tagEach      = 180
 )
 
+// walk is the state of one Check: its position in the body, and the decoding cost so far.
 type walk struct {
 	body     []byte // unread bytes
 	version  int16

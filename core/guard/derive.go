@@ -10,7 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// derived has the Schema of each request type.
+// derived caches the Schema of each request type.
 var derived sync.Map
 
 // SchemaOf returns the schema of one of kmsg's requests, at every version:
@@ -45,10 +45,11 @@ func withDefaults(t reflect.Type) reflect.Value {
 	return v.Elem()
 }
 
-// probe is a request that contains the values that its methods get.
+// probe discovers a request's wire format by experiment: it changes one field, encodes the request at each version,
+// and looks where the bytes differ. The reflect.Values that its methods get are fields inside that request.
 type probe struct{ kmsg.Request }
 
-// with calls f while v has another value.
+// with sets v to value, calls f, and restores v.
 func with(v, value reflect.Value, f func()) {
 	defer v.Set(reflect.ValueOf(v.Interface()))
 	v.Set(value)
@@ -58,7 +59,8 @@ func with(v, value reflect.Value, f func()) {
 // unchanged is the position of a change that has no effect.
 const unchanged = math.MaxInt
 
-// position returns the first byte of a version's body that differs if v gets another value.
+// position returns the index of the first byte of the encoded body that changes when v is set to value. It returns
+// unchanged if the version does not encode v.
 func (p probe) position(version int16, v, value reflect.Value) (at int) {
 	p.SetVersion(version)
 	before, after := p.AppendTo(nil), []byte(nil)
@@ -71,7 +73,10 @@ func (p probe) position(version int16, v, value reflect.Value) (at int) {
 	return at
 }
 
-// fields returns the fields of a structure that precede its tag section at some version.
+// fields returns the schema of a structure: its untagged fields, each with the versions that have it.
+//
+// It first finds where the structure's tag section begins in each version (ends), by adding an unknown tag. A version
+// has a field if changing that field changes a byte before the tag section.
 func (p probe) fields(s reflect.Value) (fields []Field) {
 	var tag kmsg.Tags
 	tag.Set(0, nil)
@@ -117,7 +122,8 @@ func exportedFields(s reflect.Value) iter.Seq2[reflect.StructField, reflect.Valu
 	}
 }
 
-// field returns the type of a value that has its default.
+// field returns the Field for v, without its versions. v must have its default value. To probe the elements of an
+// array or a nullable structure, field temporarily gives v one element.
 func (p probe) field(v reflect.Value) (f Field) {
 	t := v.Type()
 	switch {

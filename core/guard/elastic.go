@@ -29,7 +29,11 @@ func newElasticShare(size int64) *elasticShare {
 	return &elasticShare{size: size, sem: semaphore.NewWeighted(size)}
 }
 
-// take takes what the share can spare, between least and most bytes, or returns 0.
+// take takes between least and most bytes of the share without waiting, or returns 0.
+//
+// While less than half of the share is in use, a response may take the rest of that half. Beyond that, it gets
+// 1/scarceFraction of what is free. With a share of 224 MiB, that is up to 100 MiB if 12 MiB are in use, and 2 MiB if
+// 160 MiB are.
 func (s *elasticShare) take(least, most int64) int64 {
 	s.mu.Lock()
 	defer s.mu.Unlock()

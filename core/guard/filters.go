@@ -19,8 +19,8 @@ import (
 // While a request holds some of that share, all its further reservations come from the share too. Otherwise it could
 // wait for the main budget, which may be full of the frames of requests that wait for the share.
 
-// filterWait limits one wait for the filters' share. Its queues keep moving, so this is as long as clients wait for a
-// response by default.
+// filterWait limits one wait for the filters' share. The share cannot deadlock, so the limit can be generous: it is
+// as long as clients wait for a response by default.
 const filterWait = 30 * time.Second
 
 func newFilterShare(main *fair.Semaphore, size int64) *workmem.Pool[string] {
@@ -38,6 +38,7 @@ func (s sparing) TryAcquire(n int64) bool { return s.TryAcquireLeaving(n, s.rese
 // ForFilters returns the lease's access to the record filters' share of the budget.
 func (l *Lease) ForFilters() filtermem.Memory { return filterLease{l} }
 
+// filterLease implements filtermem.Queued, which documents its methods.
 type filterLease struct{ *Lease }
 
 var _ filtermem.Queued = filterLease{}
@@ -49,7 +50,8 @@ func (l filterLease) TryReserve(queue string, n int64) bool {
 	if b == nil || n <= 0 {
 		return true
 	}
-	// A larger reservation leaves the uncharged allowance to later ones, which then need not wait.
+	// Use the lease's uncharged allowance only if it covers the whole reservation. Otherwise keep it for later,
+	// smaller reservations, which then need not wait.
 	if n <= l.left {
 		l.left -= n
 		return true

@@ -18,6 +18,20 @@
 // the [Budget] or refused.
 //
 // Check only returns an error. The handler's policy decides how to respond to a rejected body.
+//
+// # The memory budget
+//
+// The server takes a [Lease] from the [Budget] for each request, charges the request's memory to it with
+// [Lease.Reserve], and calls [Lease.Release] once the response is written. The other methods keep one kind of request
+// from starving or deadlocking the rest. README.md has the sizes of these parts:
+//
+//   - An early request is read while an earlier one on its connection is in flight. Early requests have their own
+//     part of the budget ([Lease.ReadEarly]). The remainder is the main budget.
+//   - An upload is a large Produce request that is still arriving. It waits behind all other requests
+//     ([Lease.BeginUpload]).
+//   - Elastic memory is for a response that can shrink, such as that of Fetch ([Lease.ReserveElastic]).
+//   - The filters' share is for record filters, which learn their needs as they work ([Lease.ForFilters]).
+//   - The allowance for unread responses limits what slow clients can keep in memory ([Lease.Sending]).
 package guard
 
 import "reflect"
@@ -70,7 +84,7 @@ func field(k kind, size int64, elem ...Field) Field {
 
 func sizeOf(t reflect.Type) int64 { return int64(t.Size()) } // #nosec G115 -- the size of a type
 
-// The fixed-width types of the protocol, named by their width on the wire.
+// Bool and the functions that follow it return the protocol's fixed-width types.
 func Bool() Field    { return field(kindFixed, 1) }
 func Int8() Field    { return field(kindFixed, 1) }
 func Int16() Field   { return field(kindFixed, 2) }

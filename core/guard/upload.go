@@ -12,13 +12,14 @@ import (
 // so that announcing a size takes little from others. Uploads may fill most of the budget, and two rules keep
 // that from doing harm.
 //
-// They get only the memory that no other request waits for, and leave a reserve. A request that has arrived
-// thus gets what it needs to be decompressed and to end, consumers go on fetching, and no slow upload is
-// disconnected to make room for another.
+// First, uploads get only memory that no other request waits for, and always leave a part of the main budget free:
+// the reserve. A request that has arrived thus gets the memory to be decompressed and to finish, consumers go on
+// fetching, and no slow upload is disconnected to make room for another.
 //
-// And they cannot deadlock. A thousand uploads could each get half of their memory, and wait for the other half
-// until all are refused. So those that have only a part of their memory may together hold half of the budget,
-// less the reserve. Beyond that, an upload reserves all the rest in its next step.
+// Second, uploads must not deadlock. Without a limit, a thousand uploads could each get half of their memory, and
+// wait for the other half until all are refused. So the uploads that have only a part of their memory may together
+// hold half of the budget, less the reserve. Once that allowance (Budget.partial) is used up, an upload has to
+// reserve all of its remaining bytes in one step.
 
 // maxUploadReserve is enough for several decoders and Fetch responses. One LZ4 decoder can take 8 MiB.
 const maxUploadReserve = 64 << 20
@@ -32,16 +33,20 @@ type upload struct {
 	waited func(time.Duration)
 	place  *fair.Place
 
-	unreserved int64
+	unreserved int64 // the bytes of the request that are still to be reserved
 	held       int64 // counted in Budget.arriving
 	partial    int64 // charged to Budget.partial
 }
 
-// BeginUpload says that the next reservations are the steps in which a Produce request of size bytes arrives. Each
-// may wait for up to wait, in a fair order and behind all other requests. waited is called after such a wait.
+// BeginUpload marks the lease's request as a Produce request of size bytes that is still arriving. Until
+// [Lease.EndUpload], each reservation queues behind all other requests, and may wait for the duration wait. After a
+// wait, waited is called with its duration.
+//
+// A request that is too large to fit beside the uploads' reserve is not treated as an upload, because it could never
+// get its memory. It waits like any other request.
 func (l *Lease) BeginUpload(size int64, wait time.Duration, waited func(time.Duration)) {
 	b := l.budget
-	if b == nil || size > b.onTime-uploadReserve(b.onTime) { // it needs the reserve, so it waits like any request
+	if b == nil || size > b.onTime-uploadReserve(b.onTime) {
 		return
 	}
 	l.upload = &upload{wait: wait, waited: waited, place: b.sem.Place(size), unreserved: size - l.left}

@@ -71,10 +71,8 @@ type Check struct {
 	// Code is the Kafka error code for a denial. It is 0 if denied resources are omitted
 	// from the response instead.
 	Code int16
-	// When describes the condition under which the check is made, such as "by replicas". It
-	// is empty if the check is always made. A value that starts with "or else" marks an
-	// alternative: the check is made if the previous one fails, and one of the two must
-	// pass.
+	// When describes the condition under which the check is made, such as "by replicas". It is empty if the check is
+	// always made.
 	When string
 	// Any is true for a check that is made with [Call.AllowedAny].
 	Any bool

@@ -1,9 +1,11 @@
 package handler
 
-// Direct returns a handler that needs to know whether it is wrapped; see [Call.Wrapped]. A type
-// that embeds the result is not direct, and neither is a handler that delegates to it. That is how
-// the dispatcher tells them from the handler itself. A wrapper of Fetch must not call Direct: it
-// would see incomplete requests, and placeholders instead of records.
+// Direct marks a handler that uses optimizations which are safe only if no other code sees its requests and
+// responses. The standard Fetch handler is one. Most handlers do not need this.
+//
+// The dispatcher clears [Call.Wrapped] only if it calls the result of Direct itself. A type that embeds the result is
+// not direct, and neither is a handler that delegates to it, so wrapping a handler turns those optimizations off. A
+// wrapper of Fetch must not call Direct: it would then see incomplete requests, and placeholders instead of records.
 func Direct(h Handler) Handler { return &direct{h} }
 
 // IsDirect reports whether h was returned by [Direct].

@@ -101,6 +101,11 @@ type Range struct{ Key, Min, Max int16 }
 func (r Range) Contains(version int16) bool { return r.Min <= version && version <= r.Max }
 
 // Spec describes a handler to the dispatcher and to the ApiVersions handler.
+//
+// A plugin rarely builds a Spec. [For] fills in the required fields, which are Range, Shape and BadRequest, and each
+// [Option] sets one of the others. Most handlers need only Checks, which [Authorizes] sets. A handler for a new API
+// that must run on one particular gateway also sets Role, with [RunsOn]. The remaining fields serve a few APIs, such
+// as Produce, Fetch, ApiVersions and those of SASL.
 type Spec struct {
 	// Range holds the API key and the versions that the handler supports.
 	Range
@@ -165,10 +170,9 @@ type Spec struct {
 	Unmetered bool
 	// Role determines which of several active gateways handles the API.
 	Role Role
-	// Fail returns the response to a request that fails as a whole, because the gateway for
-	// its Role cannot handle it. It may be nil. The error then goes to the response's top-level
-	// code if the version has one, and otherwise to an entry for each entry of the request. A
-	// [Replacement] inherits Role and Fail unless it sets them.
+	// Fail returns the response to a request that fails as a whole, because the gateway for its Role cannot handle
+	// it. If Fail is nil, the error goes to the response's top-level code if the version has one, and otherwise to an
+	// entry for each entry of the request. A [Replacement] inherits Role and Fail unless it sets them.
 	Fail func(context.Context, Call, kmsg.Request, Failure) (kmsg.Response, error)
 	// Origin is the name of the handler's function. It appears in startup errors.
 	Origin string
@@ -179,6 +183,16 @@ func (s Spec) Advertised() Range { return Range{s.Key, s.AdvertisedMin, s.Max} }
 
 // Call holds the information about a request that is not in its body. It is passed by value
 // and gives no access to the connection.
+//
+// Most handlers use only a few things:
+//
+//   - Principal, ClientID and Host say who the client is.
+//   - [Call.Allowed] checks an ACL.
+//   - [Call.Reserve] and MaxFrame bound the size of a response.
+//   - [Call.Park] gives the context for a long wait.
+//
+// Access, Audit, Account, Memory, Drain and Waited exist for Call's methods, which also work if those fields are nil.
+// The other fields serve a few APIs, such as Metadata, Produce, Fetch, ApiVersions and those of SASL.
 type Call struct {
 	// ClientID is the client ID from the request header. It is empty if the ID is null or
 	// absent.
@@ -202,10 +216,10 @@ type Call struct {
 	Account Account
 	// Login is the connection's SASL session. It is nil if the listener does not use SASL.
 	Login Login
-	// MaxFrame is the maximum size of a response in bytes, excluding its 4-byte length
-	// prefix. A larger response closes the connection. If the size of a response depends on
-	// stored state, the handler should compute it before building the response. The largest of
-	// its [Spec.Parts] does not count, provided that it is within this limit itself.
+	// MaxFrame is the maximum size of a response in bytes, excluding its 4-byte length prefix. A larger response
+	// closes the connection. If the size of a response depends on stored state, the handler should compute it before
+	// building the response. If the handler declares [Spec.Parts], the response's largest part does not count, but
+	// must be within this limit itself.
 	//
 	// Zero does not mean unlimited. The gateway always sets MaxFrame, but a test that builds its own
 	// Call must do so too, or a handler that checks this limit refuses every response.
@@ -216,8 +230,7 @@ type Call struct {
 	// Memory charges the memory that the call holds to the process-wide budget, until the
 	// response is written. If it is nil, nothing is charged, which is convenient in tests.
 	Memory Memory
-	// Served is the handler that the dispatcher has for the API, including any
-	// dispatch.Middleware but excluding plugins. It may be nil.
+	// Served is the API's handler inside any dispatch.Middleware, but without the wrappers of plugins. It may be nil.
 	Served Handler
 	// Wrapped reports whether the request may have passed through a dispatch.Middleware or
 	// another handler. Plugins do not count. The dispatcher can rule that out only for a
@@ -249,10 +262,9 @@ type Peer struct {
 // maxSeen bounds the keys that a connection retains for [Peer.First].
 const maxSeen = 1024
 
-// First reports whether the connection passes key for the first time. Use it to log something
-// once for each connection. After 1,024 keys the connection forgets them all, so a key can be
-// first again. A nil Peer always returns true.
-// An [Overlapping] handler must not call First after it has yielded.
+// First reports whether this is the first call with key on the connection. Use it to log something once for each
+// connection. After 1,024 keys the connection forgets them all, so a key can be first again. A nil Peer always
+// returns true. An [Overlapping] handler must not call First after it has yielded.
 func (p *Peer) First(key string) bool {
 	if p == nil {
 		return true

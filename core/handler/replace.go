@@ -14,9 +14,9 @@ import (
 //		return wrapper{original}
 //	})
 //
-// The original has all the dependencies that its module gives it, which a handler from its
-// package's constructor may lack. The result counts as a replacement in every respect, and must
-// serve the same API.
+// Prefer this to calling the constructor of the standard handler: the original has all the dependencies that its
+// module gives it, including optional ones. The result counts as a replacement in every respect, and must serve the
+// same API.
 //
 // Like a constructor, build also runs when a command only inspects the gateway. It runs again, with
 // a new original, when a gateway that has lost its lease starts over as a standby.

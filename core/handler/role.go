@@ -34,8 +34,8 @@ type Failure struct {
 	Message *string
 }
 
-// FailsWith sets the function that builds the response to a request that no handler gets; see
-// [Spec.Fail].
+// FailsWith sets the function that builds the error response when the gateway for the handler's [Role] cannot handle
+// a request; see [Spec.Fail].
 func FailsWith[Q kmsg.Request, R kmsg.Response](fail func(context.Context, Call, Q, Failure) (R, error)) Option {
 	return func(s *Spec) {
 		s.Fail = func(ctx context.Context, call Call, req kmsg.Request, f Failure) (kmsg.Response, error) {

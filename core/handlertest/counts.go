@@ -13,7 +13,7 @@ import (
 // element in that field, and looking for the first byte that differs.
 type count struct {
 	path     string
-	body     []byte // with one element here and everywhere
+	body     []byte // the encoded request, with one element in every array
 	at       int    // where the field begins
 	width    int    // its bytes: 2 or 4, or 1 for a varint
 	flexible bool

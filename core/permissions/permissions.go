@@ -1,5 +1,4 @@
-// Package permissions looks whether files that decide who may do what can be read, or
-// changed, by users of the machine who have nothing to do with the gateway.
+// Package permissions checks whether every user of the machine can read or change a security-sensitive file.
 //
 // This package is for the gateway's own checks of key files and users files; plugins do not
 // need it.
@@ -12,17 +11,16 @@ import (
 	"runtime"
 )
 
-// The bits of a mode that are about those who neither own a file nor are of its group.
+// The permission bits for others: users who neither own a file nor belong to its group.
 const (
 	othersRead   = fs.FileMode(0o004)
 	othersWrite  = fs.FileMode(0o002)
 	othersSearch = fs.FileMode(0o001)
 )
 
-// WorldAccess reports whether everybody on this machine can read a file, or what is in a
-// folder, and whether everybody can change it or put another one in its place. Links
-// are followed. Where nobody knows, as on systems without these permissions, both are
-// false.
+// WorldAccess reports whether every user of this machine can read a file or a directory's contents, and whether every
+// user can change or replace it. It follows symbolic links, and considers the parent directories. Both results are
+// false if the permissions cannot be determined, as on Windows.
 func WorldAccess(path string) (read, change bool) {
 	path, err := filepath.Abs(path)
 	if err == nil {
@@ -40,9 +38,9 @@ func WorldAccess(path string) (read, change bool) {
 	for folder, nearest := filepath.Dir(path), true; ; folder, nearest = filepath.Dir(folder), false {
 		info, err := os.Stat(folder)
 		if err != nil || info.Mode()&othersSearch == 0 {
-			return false, false // others do not get there
+			return false, false // others cannot reach the path through this directory
 		}
-		// In a sticky folder everybody replaces only what is theirs.
+		// Whoever can write to the file's own directory can replace the file, unless the directory is sticky.
 		if nearest && info.Mode()&othersWrite != 0 && info.Mode()&fs.ModeSticky == 0 {
 			change = true
 		}

@@ -117,7 +117,7 @@ func (c *check) record(index int32, f fields) (more bool, err error) {
 				timestamp, index, c.rules.Earliest, c.rules.Latest)
 		}
 	case c.batch.LogAppendTime():
-		// Kafka looks at the bit only where it does not look at the timestamp.
+		// Like Kafka, reject a batch's LogAppendTime flag only if the record's timestamp was not checked above.
 		c.err = ErrTimestamp
 		c.reject(index, "Invalid timestamp type in message with offset %d. Producer should not set timestamp type to LogAppendTime.", index)
 	}

@@ -20,12 +20,12 @@ const (
 	// zstdMemory: block buffers of twice 128 KiB around the window, and
 	// literals, sequences and tables.
 	zstdMemory = 768 << 10
-	// smallestWindow and largestWindow are powers of two. The larger is the
-	// limit of the decoder in the Java client, 128 MiB.
+	// The zstd window sizes below are exponents: 17 means 2^17 bytes. largestWindow, 128 MiB, is the limit of the
+	// Java client's decoder.
 	smallestWindow = 17
 	largestWindow  = 27
-	// pooledWindow is the largest window whose decoder is kept for reuse;
-	// producers need more from zstd level 20 on.
+	// pooledWindow is the largest window whose decoder is kept for reuse; only producers with zstd level 20 or higher
+	// need a larger one.
 	pooledWindow = 23
 )
 
@@ -40,12 +40,13 @@ func (b Batch) DecoderMemory() int64 {
 	return plan.memory
 }
 
-// plan is how the records of a batch are decompressed.
+// plan is what the headers of compressed data say about decompressing it. It is known before a decoder exists, so
+// that the decoder's memory can be reserved first.
 type plan struct {
 	codec  Codec
 	data   []byte
 	memory int64
-	window int // zstd: the power of two that the window may have
+	window int // zstd only: the window has at most 2^window bytes
 	// narrowed is set if the zstd frame declares a larger window than it can use.
 	narrowed bool
 }
@@ -154,8 +155,8 @@ func (p plan) decoder() (*decoder, error) {
 		d.lz4 = lz4.NewReader(nil)
 	case Zstd:
 		var err error
-		// Concurrency 1 starts no goroutines. Small inputs would be decoded as
-		// a whole, at any size, if they were not told to stream.
+		// Concurrency 1 starts no goroutines. Without WithDecodeBuffersBelow(0), a small input would be decoded in
+		// one piece, however large its output is.
 		d.zstd, err = zstd.NewReader(nil, zstd.WithDecoderConcurrency(1), zstd.WithDecoderLowmem(true),
 			zstd.WithDecoderMaxWindow(1<<p.window), zstd.WithDecodeBuffersBelow(0))
 		if err != nil {

@@ -25,7 +25,7 @@ var outputs sync.Pool
 // itself and returns false.
 func (c Codec) appendCompressed(out, plain []byte) (_ []byte, ok bool) {
 	at := len(out)
-	// Most of what compresses at all fits; what does not may grow once.
+	// Compress directly into out, which saves a copy if compression pays off.
 	compressed, ok := c.compress(out, plain)
 	if ok && len(compressed)-at < len(plain) {
 		return compressed, true
@@ -54,7 +54,7 @@ type resetter interface {
 	Reset(io.Writer)
 }
 
-// newGzip makes writers of the fastest level, which costs a tenth of the ratio.
+// newGzip returns a writer at the fastest level, whose compression ratio is about a tenth worse.
 func newGzip() resetter {
 	w, err := gzip.NewWriterLevel(nil, gzip.BestSpeed)
 	if err != nil {
@@ -63,8 +63,8 @@ func newGzip() resetter {
 	return w
 }
 
-// newLZ4 makes the frames of the Java client: blocks of 64 KiB, no checksums,
-// as the batch has its own.
+// newLZ4 returns a writer for frames like those of the Java client: with blocks of 64 KiB, and without checksums,
+// because the batch has a CRC.
 func newLZ4() resetter {
 	w := lz4.NewWriter(nil)
 	if w.Apply(lz4.BlockSizeOption(lz4.Block64Kb), lz4.ChecksumOption(false), lz4.ConcurrencyOption(1)) != nil {
@@ -73,6 +73,7 @@ func newLZ4() resetter {
 	return w
 }
 
+// stream compresses plain with a pooled streaming encoder, and appends the result to out.
 func stream(pool *sync.Pool, out, plain []byte, make func() resetter) ([]byte, bool) {
 	buffer, ok := outputs.Get().(*bytes.Buffer)
 	if !ok {
@@ -98,7 +99,7 @@ func encodeWith(pool *sync.Pool, create func() resetter, out io.Writer, write fu
 	return encodeTo(out, w, write)
 }
 
-// encodeTo has w compress what write produces into out.
+// encodeTo calls write with the encoder w, which compresses into out.
 func encodeTo(out io.Writer, w resetter, write func(io.Writer) error) error {
 	w.Reset(out)
 	defer w.Reset(io.Discard)

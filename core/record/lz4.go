@@ -15,10 +15,10 @@ const (
 	lz4BlockChecksum = 1 << 4
 	lz4ContentSize   = 1 << 3
 	lz4Checksum      = 1 << 2
-	lz4Reserved      = 1<<1 | 1<<0 // the lower one announces a dictionary
+	lz4Reserved      = 1<<1 | 1<<0 // bit 1 is reserved, and bit 0 announces a dictionary
 	// Block sizes 4 to 7 are 64 KiB, 256 KiB, 1 MiB and 4 MiB.
 	lz4SmallestBlock = 4
-	lz4Stored        = 1 << 31
+	lz4Stored        = 1 << 31 // in a block's length: the block is not compressed
 )
 
 var errLZ4 = errors.New("corrupt or unsupported lz4 frame")
@@ -34,7 +34,7 @@ func lz4Frame(data []byte) ([]byte, int64, error) {
 		size < lz4SmallestBlock || data[5]&^(7<<4) != 0 {
 		return nil, 0, errLZ4
 	}
-	at, behind := 7, 0
+	at, behind := 7, 0 // the position of the next block, and the size of the checksum after each
 	if flags&lz4ContentSize != 0 {
 		at += 8
 	}
@@ -48,7 +48,7 @@ func lz4Frame(data []byte) ([]byte, int64, error) {
 		}
 		n := binary.LittleEndian.Uint32(data[at:]) &^ lz4Stored
 		at += 4
-		if n == 0 {
+		if n == 0 { // the end mark
 			break
 		}
 		if n > largest {

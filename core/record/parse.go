@@ -5,8 +5,8 @@ import (
 	"fmt"
 )
 
-// smallestLength is the smallest record in the formats of magic 0 and 1; a
-// length below it is broken whatever the magic.
+// smallestLength is the size of the smallest message of magic 0 or 1. A length field below it is corrupt, whatever
+// the magic is.
 const smallestLength = 14
 
 // ErrShort means that the bytes end before the batch does. It also matches [ErrInvalid].

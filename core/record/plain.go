@@ -1,5 +1,9 @@
 package record
 
+// This file has the fast paths for decoding records. They handle a "plain" record: one that is valid, lies wholly in
+// the buffer, and has only short varints. For any other record they return a length of 0. The caller then uses the
+// general decoder (walk.go or read.go), which also says what is wrong with an invalid record.
+
 // maxShortVarint is the most bytes of a varint that shortVarint reads. Their 28 bits
 // fit an int32.
 const maxShortVarint = 4
@@ -67,7 +71,8 @@ func fieldAt(b []byte, at, n int) []byte {
 // shortVarint reads the zigzag varint at b[at] and returns the position after it. If
 // there is none, that position is beyond len(b), so that all further reads fail too.
 func shortVarint(b []byte, at int) (v, next int) {
-	// A multiplication and an unsigned comparison need no checks, unlike a shift and a signed one.
+	// This form avoids the checks that the compiler would add for a variable shift, and for an index after a signed
+	// comparison.
 	for scale := 1; uint(at) < uint(len(b)) && scale < 1<<(7*maxShortVarint); scale <<= 7 {
 		c := int(b[at])
 		at++

@@ -18,8 +18,8 @@ type Record struct {
 // as the record's bytes are decompressed.
 const firstScratch = 4 * readBuffer
 
-// trustedScratch is how much of a record must have come before its declared size is
-// allocated at once. Growing all the way would leave several times that size as garbage.
+// trustedScratch is how many bytes of a record must have been decompressed before its declared size is believed, and
+// allocated in one step. Growing the buffer gradually to the end would leave several times that size as garbage.
 const trustedScratch = 8 << 20
 
 // oversized is the error of decompressed records above a limit. It also matches ErrTooLong.

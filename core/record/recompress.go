@@ -24,7 +24,7 @@ func Recompress(ctx context.Context, b Batch, codec Codec, limit int) (Batch, er
 	}
 	err := codec.encode(out, func(w io.Writer) error { return b.writeRecords(ctx, w) })
 	if out.exceeded {
-		return Batch{}, ErrTooLong // whatever the encoder made of it
+		return Batch{}, ErrTooLong // the encoder may have wrapped or replaced that error
 	}
 	if err != nil {
 		return Batch{}, err

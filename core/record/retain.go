@@ -7,8 +7,8 @@ import (
 	"math"
 )
 
-// horizonBit in the attributes says that the base timestamp is the batch's delete
-// horizon (KIP-534). The records' deltas count from it as from any other.
+// horizonBit in the attributes says that the base timestamp is the batch's delete horizon (KIP-534). The records'
+// timestamp deltas are still relative to that base timestamp.
 const horizonBit int16 = 0x40
 
 // DeleteHorizon returns the time from which log compaction may remove the batch's tombstones (KIP-534), in ms
@@ -91,7 +91,8 @@ func (t *Retainer) Append(ctx context.Context, dst []byte, b Batch, horizon int6
 	return out, nil
 }
 
-// sealRebuilt is seal for a batch that was built from the records of another. It keeps its own codec.
+// sealRebuilt is like seal, for a batch h that was built from the records of from. h keeps its own codec, which is
+// None if compression did not pay off.
 func sealRebuilt(h []byte, from Batch, attributes int16) {
 	if from.LogAppendTime() {
 		binary.BigEndian.PutUint64(h[atMaxTimestamp:], uint64(from.MaxTimestamp))

@@ -105,7 +105,8 @@ func (w *Rewriter) Rewrite(ctx context.Context, b Batch, edit func(*Record) (Edi
 	return w.out, nil
 }
 
-// reserve asks for buffers of a size, unless it has larger ones, and for the memory of a decoder or an encoder.
+// reserve passes the current memory need to Reserve: the buffers, plus codec bytes for a decoder or an encoder. The
+// buffers never shrink, so the larger of buffers and the earlier value applies.
 func (w *Rewriter) reserve(buffers, codec int64) error {
 	buffers = max(buffers, w.bufferCost)
 	if total := buffers + codec; total > w.reported || w.SharedBudget {
@@ -130,7 +131,8 @@ func (w *Rewriter) Trim() {
 	}
 }
 
-// decompress returns a batch that is good only for reading b's records without a decoder.
+// decompress returns b with its records uncompressed, so that they can be read twice without a decoder. If b is
+// compressed, only the result's Bytes and Count are set.
 func (w *Rewriter) decompress(ctx context.Context, b Batch) (Batch, error) {
 	w.readCost = 0
 	if b.Codec() == None {
@@ -184,6 +186,7 @@ func (w *Rewriter) begin(ctx context.Context, b, plain Batch, n int) error {
 	return err
 }
 
+// add adds r to the new batch, after it has checked Limit and reserved the memory. b is the old batch.
 func (w *Rewriter) add(b Batch, r *Record) error {
 	size := w.build.Size() + RecordSize(r)
 	original, copies := len(b.Bytes), int64(1)
@@ -207,10 +210,11 @@ func (w *Rewriter) add(b Batch, r *Record) error {
 	return nil
 }
 
-// expectedRest estimates how many bytes will follow the record that brings the new batch to a size.
+// expectedRest estimates how many more bytes the new batch will get. size is its size including the current record,
+// and original the uncompressed size of the old batch.
 //
-// They are reserved in one step. If concurrent rewrites grew record by record, they would all run out of memory
-// halfway, and then have to finish one at a time.
+// The caller reserves those bytes in one step. If concurrent rewrites grew record by record, they would all run out
+// of memory halfway, and then have to finish one at a time.
 func (w *Rewriter) expectedRest(b Batch, size, original int) int {
 	const most = 2 << 20 // so that a huge batch is not refused for records that may yet be removed
 	if size <= original {
@@ -227,7 +231,8 @@ func (w *Rewriter) finish(b Batch) []byte {
 	}
 	h := w.build.Finish(-1)
 	if !w.Shorten {
-		// A header that contradicts its records stays wrong, so that Check still refuses it.
+		// Copy the old last offset delta, and do not compute it. If it contradicted the records, it stays wrong, so
+		// that Check still refuses the batch.
 		binary.BigEndian.PutUint32(h[atLastDelta:], uint32(b.LastOffsetDelta))
 	}
 	sealRebuilt(h, b, b.Attributes)

@@ -9,10 +9,9 @@ import (
 	"github.com/golang/snappy"
 )
 
-// Snappy comes in two forms: one block, or the framing of snappy-java ("xerial")
-// with a header of 16 bytes and blocks behind their lengths. The decoder is the
-// strict one of golang/snappy: that of klauspost/compress takes the s2 dialect
-// too, which consumers do not understand.
+// Kafka clients write Snappy in two forms: as a single block, or in the framing of snappy-java ("xerial"), which has
+// a 16-byte header followed by length-prefixed blocks. This file uses the strict decoder of golang/snappy. The
+// decoder of klauspost/compress also accepts the s2 dialect, which consumers cannot read.
 const (
 	xerialMagic  = "\x82SNAPPY\x00"
 	xerialHeader = 16
@@ -28,7 +27,7 @@ func xerial(data []byte) bool {
 	return len(data) >= xerialHeader && bytes.HasPrefix(data, []byte(xerialMagic))
 }
 
-// nextSnappy splits the first block off.
+// nextSnappy splits the first block off data, and returns its decoded size. framed means the xerial form.
 func nextSnappy(data []byte, framed bool) (block, rest []byte, size int, err error) {
 	block = data
 	if framed {

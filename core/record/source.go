@@ -11,15 +11,15 @@ import (
 // compressed one, buf is refilled from a decompressor.
 type source struct {
 	buf  []byte // not read yet
-	past int64  // bytes handed out by earlier fills and skips
+	past int64  // the total number of bytes that fill has added to buf
 
-	ctx context.Context // looked at by every fill
+	ctx context.Context // checked by every fill
 	in  io.Reader       // nil: buf is all there is
 	mem []byte          // what fill reads into
 	end error           // why in gave no more
 }
 
-// pos is the number of bytes read so far, counted from any fixed point.
+// pos returns the current position in the records. Only the difference between two results is meaningful.
 func (s *source) pos() int64 { return s.past - int64(len(s.buf)) }
 
 // fill appends more decompressed bytes to buf. It returns false at the end of the data or after an error,
@@ -33,7 +33,7 @@ func (s *source) fill() bool {
 	}
 	kept := copy(s.mem, s.buf)
 	n := 0
-	// A reader may give nothing without an error, but not for ever.
+	// A Reader may return 0 bytes without an error. Give up if it keeps doing so.
 	for tries := 0; n == 0 && s.end == nil; tries++ {
 		if tries == 100 {
 			s.end = io.ErrNoProgress

@@ -31,7 +31,7 @@ func FindTimeFrom(b Batch, from int32, ms int64) (offsetDelta int32, timestamp i
 		return 0, 0, false, nil
 	}
 	if from <= 0 && b.LogAppendTime() && b.Count > b.LastOffsetDelta {
-		return 0, b.MaxTimestamp, true, nil // compaction has not taken the first
+		return 0, b.MaxTimestamp, true, nil // no record was compacted away, so the first has delta 0
 	}
 	err = b.eachFrom(from, func(delta int32, at int64) (more bool) {
 		offsetDelta, timestamp, ok = delta, at, at >= ms

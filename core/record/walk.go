@@ -5,7 +5,8 @@ import (
 	"fmt"
 )
 
-// fields is what the walk keeps of one record.
+// fields holds the parts of a record that Batch.walk decodes. A walk skips keys, values and headers, so unlike
+// Batch.Read it needs no buffer for a large record.
 type fields struct {
 	timestampDelta int64
 	offsetDelta    int32
@@ -13,9 +14,9 @@ type fields struct {
 	nullKey        bool
 }
 
-// streamedRecord reads one record field by field, and says what is wrong with an
-// invalid one. One longer than limit is refused before its content is read. Lengths
-// inside it are checked against its own length, so no more than that is read.
+// streamedRecord reads one record field by field, and returns a precise error if it is invalid. A record longer than
+// limit is refused before its content is read. The lengths inside a record are checked against the record's own
+// length.
 func (s *source) streamedRecord(limit int32) (fields, error) {
 	var f fields
 	size, err := s.int32()

@@ -11,7 +11,8 @@ import (
 
 // A decoder allocates the window that a frame declares. A streaming encoder, such as the Java client's, does not know
 // its input in advance, and at level 22 declares 128 MiB for a batch of any size. Three such batches would fill the
-// memory budget. No frame can refer further back than its own start, so it is decoded with a window of that size.
+// memory budget. But a frame cannot refer to data before its own start. So if a frame's blocks add up to less than
+// its declared window, this file decodes it with a window that just holds those blocks.
 
 // The layout of a frame (RFC 8878).
 const (
@@ -23,8 +24,8 @@ const (
 	zstdChecksum     = 4
 )
 
-// zstdWindow returns the power of two that holds the window of the first frame. If that is less than the frame
-// declares, narrowed is set, and the decoder must read the data through withZstdWindow.
+// zstdWindow returns the window size that the first frame needs, as an exponent of two. If that is less than the
+// frame declares, narrowed is set, and the decoder must read the data through withZstdWindow.
 func zstdWindow(data []byte) (power int, narrowed bool, err error) {
 	var h zstd.Header
 	if err := h.Decode(data); err != nil {
@@ -50,7 +51,8 @@ func zstdWindow(data []byte) (power int, narrowed bool, err error) {
 
 func windowPower(size uint64) int { return max(smallestWindow, bits.Len64(max(size, 1)-1)) }
 
-// countZstdBlocks reports false unless the data after a frame's header end just where that frame does.
+// countZstdBlocks counts the blocks in data, which starts after a frame's header. ok is false if the frame is
+// truncated, or if more bytes follow it.
 func countZstdBlocks(data []byte, hasChecksum bool) (blocks uint64, ok bool) {
 	end := len(data)
 	if hasChecksum {

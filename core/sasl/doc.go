@@ -38,7 +38,7 @@
 // OAUTHBEARER has its own slots in the first three limits, so that refused tokens do not use up those of users
 // with a password.
 //
-// A correct client waits only if one of its own limits is used up. Exchanges in progress and re-authentications
-// go first. In the limit of 256 slots, so do addresses that use at most 32. Once the oldest attempt has waited
-// 8 s, the newest is served first, so that some get through.
+// A correct client waits only if one of its own limits is used up. Exchanges in progress and re-authentications go
+// first. In the queue for the 256 shared slots, addresses that use at most 32 slots of their own go first. Once the
+// oldest attempt has waited 8 s, the newest is served first, so that some get through.
 package sasl

@@ -294,7 +294,7 @@ func (s *session) next(ctx context.Context, token []byte) (challenge []byte, log
 	// A re-authentication, or a later token of an exchange, has priority in the limiter's queues.
 	check, err := s.sasl.limits.begin(ctx, s.account, s.reauthenticating || s.tokens > 1)
 	if err != nil {
-		// Clients with wrong passwords are what uses the slots up.
+		// The slots are exhausted by clients with wrong passwords, so the error is attributed to clients.
 		return nil, nil, cause.ByClient(fmt.Errorf("%w: waiting for an authentication slot: %w", ErrUnavailable, err))
 	}
 	// Tell the limiter how the check ended. It is undecided if more tokens follow, or if the

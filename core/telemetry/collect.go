@@ -27,7 +27,7 @@ var (
 		"Series pushed by clients that are currently retained.", nil, nil)
 )
 
-// Describe describes nothing: which metrics there are is up to the clients.
+// Describe implements prometheus.Collector. It sends no descriptions, because the clients decide which metrics exist.
 func (s *Store) Describe(chan<- *prometheus.Desc) {}
 
 // Collect sends the last values of every client.
@@ -38,7 +38,7 @@ func (s *Store) Collect(out chan<- prometheus.Metric) {
 	s.dropped.Collect(out)
 }
 
-// shown returns what there is to see, without holding the lock while it is sent.
+// shown returns a snapshot of the exported metrics, so that Collect can send them without holding the lock.
 func (s *Store) shown() []prometheus.Metric {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -33,8 +33,8 @@ func DefaultConfig() Config {
 
 func (c Config) prefixes() []string { return prefixesOf(c.Metrics) }
 
-// prefixesOf returns the beginnings of names that are asked for: none for no
-// metrics, a single "" for all.
+// prefixesOf parses a value of Config.Metrics into name prefixes. The result is empty for no metrics, and a single ""
+// for all.
 func prefixesOf(metrics string) []string {
 	var found []string
 	for name := range strings.SplitSeq(metrics, ",") {

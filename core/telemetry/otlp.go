@@ -8,11 +8,11 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 )
 
-// What is read of an OTLP MetricsData message (opentelemetry-proto, metrics v1).
-// It is walked in place rather than decoded: two bytes of a message that somebody
-// sent would become a Go value of a hundred.
+// This file reads the data points of an OTLP MetricsData message (opentelemetry-proto, metrics v1). It walks the
+// protobuf bytes in place. Decoding them into Go values would let a client turn each two bytes of its message into
+// about a hundred bytes of memory.
 
-// metricKind is which of the kinds a metric has; the number is that of its field.
+// metricKind is the kind of a metric. Its value is the number of the field of Metric that holds such data.
 type metricKind protowire.Number
 
 const (
@@ -23,7 +23,8 @@ const (
 	summaryKind     metricKind = 11
 )
 
-// Field numbers.
+// Protobuf field numbers. The last two constants are values: that of temporality for a delta, and a bit of
+// numberFlags.
 const (
 	resourceMetrics = 1 // of MetricsData
 	scopeMetrics    = 2 // of ResourceMetrics
@@ -38,7 +39,7 @@ const (
 	exponentialAttributes = 1
 	asDouble, asInt       = 4, 6 // of NumberDataPoint
 	numberFlags           = 8
-	pointCount, pointSum  = 4, 5 // of the others
+	pointCount, pointSum  = 4, 5 // of the data points of histograms and summaries
 
 	attributeKey, attributeValue                         = 1, 2
 	stringValue, boolValue, intValue, doubleValue        = 1, 2, 3, 4
@@ -46,19 +47,19 @@ const (
 	noRecordedValue                               uint64 = 1
 )
 
-// point is a data point. Its attributes are unread.
+// point is one data point, with the name and kind of its metric. Its attributes are still encoded; see readAttribute.
 type point struct {
 	name       string
 	kind       metricKind
 	delta      bool
 	monotonic  bool
-	value      float64 // of numbers
-	count, sum float64 // of the others
+	value      float64 // of a gauge or a sum
+	count, sum float64 // of a histogram or a summary
 	attributes [][]byte
 }
 
-// readMetrics calls each with every data point that has a value. ErrInvalid when
-// the data are no MetricsData.
+// readMetrics calls each with every data point that has a value. It returns ErrInvalid if data is not a MetricsData
+// message.
 func readMetrics(data []byte, each func(*point)) error {
 	return messages(data, resourceMetrics, func(resource []byte) error {
 		return messages(resource, scopeMetrics, func(scope []byte) error {
@@ -67,6 +68,8 @@ func readMetrics(data []byte, each func(*point)) error {
 	})
 }
 
+// readMetric calls each with the data points of one Metric message. Protobuf fields may come in any order, so it
+// makes three passes: for the name and kind, for the properties of that kind, and for the points.
 func readMetric(metric []byte, each func(*point)) error {
 	var p point
 	var data []byte
@@ -118,7 +121,7 @@ func (p *point) read(raw []byte) (valued bool, err error) {
 	err = fields(raw, func(f field) error {
 		switch {
 		case f.number == attributes && f.isBytes:
-			if len(p.attributes) <= maxLabels { // one too many tells enough
+			if len(p.attributes) <= maxLabels { // keep one more than the limit, so that labelsOf refuses the point
 				p.attributes = append(p.attributes, f.bytes)
 			}
 		case f.isBytes:
@@ -138,7 +141,8 @@ func (p *point) read(raw []byte) (valued bool, err error) {
 	return (valued || !number) && !missing, err
 }
 
-// readAttribute reads an attribute with a plain value; ok is false for another.
+// readAttribute reads an attribute whose value is a string, a bool or a number. ok is false for any other, or if the
+// attribute is malformed.
 func readAttribute(raw []byte) (key, value string, ok bool) {
 	err := fields(raw, func(f field) error {
 		switch {
@@ -175,8 +179,7 @@ type field struct {
 	number64 uint64
 }
 
-// fields calls each with every field of a message, in wire order. An error of
-// each ends it.
+// fields calls each with every field of a message, in wire order. It stops at the first error of each.
 func fields(message []byte, each func(field) error) error {
 	for len(message) > 0 {
 		number, kind, n := protowire.ConsumeTag(message)
@@ -212,7 +215,7 @@ func fields(message []byte, each func(field) error) error {
 	return nil
 }
 
-// messages calls each with the messages of one field.
+// messages calls each with every embedded message that has the given field number.
 func messages(message []byte, number protowire.Number, each func([]byte) error) error {
 	return fields(message, func(f field) error {
 		if f.number != number || !f.isBytes {

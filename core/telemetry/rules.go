@@ -31,7 +31,7 @@ type Rule struct {
 	Match map[string]*regexp.Regexp
 }
 
-// Peer is what rules can match of a client, besides its IDs.
+// Peer holds the properties of a client that a [Rule] can match, other than its IDs.
 type Peer struct {
 	handler.Peer
 	Address string
@@ -46,12 +46,13 @@ func PeerOf(call handler.Call) Peer {
 	return p
 }
 
-// terms is what all matching rules together ask of one client.
+// terms is one client's effective subscription: that of Config, combined with every Rule that matches the client. It
+// has the metrics of all of them, and the shortest interval.
 type terms struct {
-	rules    *[]Rule // that they were computed from
+	rules    *[]Rule // the rules from which these terms were computed
 	prefixes []string
 	interval time.Duration
-	id       int32 // of the subscription
+	id       int32 // the subscription ID, which changes with the terms
 }
 
 // SetRules replaces the subscriptions that apply in addition to the one in Config. A client
@@ -91,7 +92,7 @@ func (s *Store) match(c *client, id uuid.UUID, clientID string, peer Peer) {
 	c.terms = t
 }
 
-// matches takes a client's values in the order of Selectors.
+// matches reports whether the rule applies to a client, whose values are given in the order of Selectors.
 func (r Rule) matches(values []string) bool {
 	for i, selector := range Selectors() {
 		if pattern := r.Match[selector]; pattern != nil && !pattern.MatchString(values[i]) {

@@ -10,8 +10,8 @@ import (
 	"github.com/iggykafka/gateway/core/security"
 )
 
-// Faults of a caller who may not do something, in Kafka's words. They are the same
-// whether the topic or group is there or not.
+// These are the faults for a denied operation, in Kafka's words. They do not reveal whether the topic or group
+// exists.
 var (
 	TopicDenied   = Refuse(kerr.TopicAuthorizationFailed, "Topic authorization failed.")
 	GroupDenied   = Refuse(kerr.GroupAuthorizationFailed, "Group authorization failed.")
@@ -27,22 +27,23 @@ func AllowedCluster(ctx context.Context, call handler.Call, op kmsg.ACLOperation
 	return Refuse(kerr.ClusterAuthorizationFailed, "Request needs %s permission.", op)
 }
 
-// ClusterCheck declares a check of the cluster that refuses the request as a whole.
+// ClusterCheck returns the declaration, for handler.Authorizes, of a check on the cluster whose denial fails the
+// whole request.
 func ClusterCheck(op kmsg.ACLOperation) handler.Check {
 	return handler.Check{Operation: op, Resource: kmsg.ACLResourceTypeCluster, Code: kerr.ClusterAuthorizationFailed.Code}
 }
 
-// TopicCheck declares a check of each topic of a request.
+// TopicCheck returns the declaration, for handler.Authorizes, of a check on each topic of a request.
 func TopicCheck(op kmsg.ACLOperation) handler.Check {
 	return handler.Check{Operation: op, Resource: kmsg.ACLResourceTypeTopic, Of: "each topic", Code: kerr.TopicAuthorizationFailed.Code}
 }
 
-// AllowedTopic asks for an operation on a topic.
+// AllowedTopic reports whether the caller may perform op on a topic.
 func AllowedTopic(ctx context.Context, call handler.Call, op kmsg.ACLOperation, topic string) bool {
 	return call.Allowed(ctx, op, kmsg.ACLResourceTypeTopic, topic)
 }
 
-// ConfigChecks declares the checks of AllowedConfigs.
+// ConfigChecks returns the declarations of the checks that [AllowedConfigs] makes.
 func ConfigChecks(op kmsg.ACLOperation) []handler.Check {
 	topic, group, cluster := TopicCheck(op), handler.Check{
 		Operation: op, Resource: kmsg.ACLResourceTypeGroup, Of: "each group", Code: kerr.GroupAuthorizationFailed.Code,
@@ -52,8 +53,8 @@ func ConfigChecks(op kmsg.ACLOperation) []handler.Check {
 	return []handler.Check{topic, group, cluster}
 }
 
-// AllowedConfigs asks whether the caller may see or change the configs of a
-// resource. A resource of an unknown type needs no right: there is none.
+// AllowedConfigs returns the zero Fault if the caller may perform op on the configs of a resource, and otherwise the
+// denial. It allows a resource of an unknown type, because no ACL can apply to that.
 func AllowedConfigs(ctx context.Context, call handler.Call, op kmsg.ACLOperation, kind kmsg.ConfigResourceType, name string) Fault {
 	on, denied := kmsg.ACLResourceTypeCluster, ClusterDenied
 	switch kind {

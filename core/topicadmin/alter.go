@@ -19,15 +19,15 @@ import (
 	"github.com/iggykafka/gateway/internal/util/lists"
 )
 
-// Resource is what AlterConfigs (33) and IncrementalAlterConfigs (44) want to
-// change.
+// Resource is one resource, such as a topic, with the configs that an AlterConfigs or IncrementalAlterConfigs request
+// changes.
 type Resource struct {
 	Type    kmsg.ConfigResourceType
 	Name    string
 	Configs []Config
 }
 
-// Config is one key of a Resource. AlterConfigs only sets.
+// Config is the change of one config. In AlterConfigs, Op is always a set.
 type Config struct {
 	Name  string
 	Op    kmsg.IncrementalAlterConfigOp
@@ -38,13 +38,14 @@ type Config struct {
 type Alterer struct {
 	Topics  backend.Topics
 	Catalog *topicconfig.Catalog
-	// Node is the id of this gateway. The ids of the other live gateways are accepted too,
-	// because they forward their requests, and all share one set of dynamic configs.
+	// Node is the ID of this gateway. A request for a broker's configs may also name another live gateway, because
+	// gateways forward such requests, and all share one set of dynamic configs.
 	Node int32
-	// Replace makes keys that are not named return to their default (33);
-	// otherwise they stay (44).
+	// Replace resets the configs that a request does not name to their defaults, as AlterConfigs does. Without it
+	// they keep their values, as in IncrementalAlterConfigs.
 	Replace bool
-	// Stored may be nil. Only topics have configs that can be changed then.
+	// Stored holds the configs of brokers, groups and client metrics. If it is nil, only topic configs can be
+	// changed.
 	Stored StoredConfigs
 }
 
@@ -53,10 +54,8 @@ type identity struct {
 	name string
 }
 
-// Alter changes the resources one after another, those whose configs the caller may
-// alter, and returns a fault for each.
-// A fault leaves its whole resource unchanged, and the others go on. With
-// validateOnly nothing is written.
+// Alter authorizes and changes the resources one after another, and returns a Fault for each. A failure leaves that
+// whole resource unchanged, and does not affect the others. With validateOnly, nothing is written.
 func (a Alterer) Alter(ctx context.Context, call handler.Call, resources []Resource, validateOnly bool) []Fault {
 	repeated := Repeated(lists.Seq(resources, func(r Resource) identity { return identity{r.Type, r.Name} }))
 	faults := make([]Fault, len(resources))
@@ -70,7 +69,8 @@ func (a Alterer) Alter(ctx context.Context, call handler.Call, resources []Resou
 	return faults
 }
 
-// alter changes one resource. The checks stand in Kafka's order.
+// alter changes one resource. The checks are in Kafka's order, so that a request with several errors gets the same
+// one.
 func (a Alterer) alter(ctx context.Context, call handler.Call, r Resource, validateOnly bool) Fault {
 	if f := Expired(ctx); !f.OK() {
 		return f
@@ -97,8 +97,8 @@ func (a Alterer) alter(ctx context.Context, call handler.Call, r Resource, valid
 	return Refuse(kerr.InvalidRequest, "Unknown resource type %d", int8(r.Type))
 }
 
-// allowed asks for the right to alter the configs of a resource. Loggers are
-// unknown to AlterConfigs, and brokers refuse without a message.
+// allowed checks the permission to alter a resource's configs. AlterConfigs does not know broker loggers, so it skips
+// the check for them, and alter then refuses their type. A denial for a broker or its loggers has no message.
 func (a Alterer) allowed(ctx context.Context, call handler.Call, r Resource) Fault {
 	if a.Replace && r.Type == kmsg.ConfigResourceTypeBrokerLogger {
 		return Fault{}
@@ -110,7 +110,7 @@ func (a Alterer) allowed(ctx context.Context, call handler.Call, r Resource) Fau
 	return f
 }
 
-// checkKeys checks what needs no look at the resource.
+// checkKeys refuses duplicate config names, and null values in any operation but a delete.
 func checkKeys(configs []Config) Fault {
 	repeated := Repeated(lists.Seq(configs, func(c Config) string { return c.Name }))
 	if len(repeated) > 0 {
@@ -128,7 +128,7 @@ func checkKeys(configs []Config) Fault {
 	return Fault{}
 }
 
-// checkOperations checks that there are such operations.
+// checkOperations refuses unknown operation codes.
 func checkOperations(configs []Config) Fault {
 	for _, c := range configs {
 		if c.Op < kmsg.IncrementalAlterConfigOpSet || c.Op > kmsg.IncrementalAlterConfigOpSubtract {
@@ -146,8 +146,8 @@ func (a Alterer) alterStored(ctx context.Context, r Resource, validateOnly bool)
 // move copies no data, so they are accepted and not stored.
 var throttles = []string{"leader.replication.throttled.rate", "follower.replication.throttled.rate", "replica.alter.log.dirs.io.max.bytes.per.second"}
 
-// alterBroker refuses the configs that are not dynamic. Deleting one succeeds, as it does for
-// any name in Kafka: kafka-reassign-partitions --verify ends with that.
+// alterBroker changes a broker's dynamic configs, and refuses to set any other. Deleting a config succeeds whatever
+// its name is, as in Kafka. kafka-reassign-partitions --verify relies on that for its last step.
 func (a Alterer) alterBroker(ctx context.Context, r Resource, validateOnly bool) Fault {
 	if r.Name != "" {
 		id, err := strconv.ParseInt(r.Name, 10, 32)
@@ -205,7 +205,7 @@ func (a Alterer) alterTopic(ctx context.Context, r Resource, validateOnly bool) 
 	case err != nil && !errors.Is(err, backend.ErrUnknownTopic):
 		return Failed(err)
 	case err != nil:
-		// As in Kafka a faulty value is found before the missing topic.
+		// The topic does not exist. As in Kafka, an invalid value is reported in preference to that.
 		if _, refused := a.Catalog.Apply(nil, changes); refused != nil {
 			err = refused
 		}
@@ -228,6 +228,10 @@ func (a Alterer) alterTopic(ctx context.Context, r Resource, validateOnly bool) 
 }
 
 // apply returns a topic's overrides after the changes.
+//
+// The gateway's own configs need care. iggy.format never changes, and iggy.rewrite cannot be turned off. If a
+// replacement omits them, they keep their values. But an incremental delete asks for the default, so apply writes the
+// default out, and KeepFormat and KeepRewrite refuse it if it is a forbidden change.
 func (a Alterer) apply(present map[string]string, changes []topicconfig.Change) (map[string]string, error) {
 	kept := present
 	if a.Replace {
@@ -255,8 +259,9 @@ func (a Alterer) apply(present map[string]string, changes []topicconfig.Change) 
 	return after, topicconfig.CheckMirrorChange(present, after)
 }
 
-// keepDeclared leaves in overrides only those of Iggy's configs that a client has declared, in these
-// changes or earlier. A backend on which they take effect keeps the others by itself.
+// keepDeclared removes from overrides the Iggy configs (iggy.format and iggy.rewrite) that no client has set
+// explicitly, in these changes or earlier. A backend on which these configs take effect keeps their values anyway,
+// and lists them in the topic's Undeclared. On other backends, keepDeclared does nothing.
 func (a Alterer) keepDeclared(overrides map[string]string, undeclared []string, changes []topicconfig.Change) {
 	if _, ok := backend.As[backend.TopicFormats](a.Topics); !ok {
 		return
@@ -275,8 +280,8 @@ func (a Alterer) keepDeclared(overrides map[string]string, undeclared []string, 
 	}
 }
 
-// CostOfAlter returns the memory that the answer about the resources takes, for
-// [handler.Call.Reserve], with the copies that are made of their configs.
+// CostOfAlter estimates the memory for altering resources, for [handler.Call.Reserve]. It covers the response, and
+// the copies that are made of the configs.
 func CostOfAlter(resources []Resource) int64 {
 	cost := Cost(lists.Seq(resources, func(r Resource) string { return r.Name }))
 	for _, r := range resources {

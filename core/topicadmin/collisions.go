@@ -7,9 +7,8 @@ import (
 	"github.com/iggykafka/gateway/core/topicname"
 )
 
-// Collisions finds existing topics whose names differ from a new one by dots
-// and underscores only, see [topicname.Key]. It reads the list of topics once,
-// when the first name needs it, and is good for one request.
+// Collisions finds an existing topic whose name differs from a new name only in dots and underscores, such as a.b and
+// a_b; see [topicname.Key]. It lists the topics once, when first needed, so use a new one for each request.
 type Collisions struct {
 	Topics backend.Topics
 	names  map[string]string // by key
@@ -33,12 +32,12 @@ func (c *Collisions) Find(ctx context.Context, name string) (string, error) {
 	}
 	other := c.names[topicname.Key(name)]
 	if other == name {
-		return "", nil // it exists, which is another matter
+		return "", nil // the topic itself exists, which is not a collision
 	}
 	return other, nil
 }
 
-// Add makes a name that was just taken known to later calls of Find.
+// Add makes later calls of Find consider a topic that has just been created.
 func (c *Collisions) Add(name string) {
 	if c.names != nil && topicname.CanCollide(name) {
 		c.names[topicname.Key(name)] = name

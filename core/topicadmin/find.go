@@ -6,30 +6,30 @@ import (
 	"github.com/iggykafka/gateway/core/backend"
 )
 
-// PartitionCost is the memory in bytes that the answer about one partition takes
-// when it has no message: what is looked up, the Go values, and the encoded form.
+// PartitionCost is the memory in bytes for one partition in a response, without an error message. It covers the
+// lookup, the Go values and the encoded form.
 const PartitionCost = 192
 
-// Finder looks up the topics that one request names, each once. It is not safe
-// for concurrent use.
+// Finder caches the lookups of topics during one request, so that the backend is asked only once for each name. It is
+// not safe for concurrent use.
 type Finder struct {
 	topics backend.Topics
 	found  map[string]found
 }
 
-// found is what the backend says of one topic.
+// found is the backend's result for one topic name.
 type found struct {
 	topic backend.Topic
 	err   error
 }
 
-// NewFinder returns a finder that has found nothing yet.
+// NewFinder returns a Finder with an empty cache.
 func NewFinder(topics backend.Topics) *Finder {
 	return &Finder{topics: topics, found: map[string]found{}}
 }
 
-// Topic returns the topic of a name, as the backend answered the first time;
-// backend.ErrUnknownTopic or another error of the backend.
+// Topic returns the topic with the given name. An error of the backend, such as backend.ErrUnknownTopic, is cached
+// too.
 func (f *Finder) Topic(ctx context.Context, name string) (backend.Topic, error) {
 	known, ok := f.found[name]
 	if !ok {
@@ -39,7 +39,7 @@ func (f *Finder) Topic(ctx context.Context, name string) (backend.Topic, error) 
 	return known.topic, known.err
 }
 
-// Partition returns a partition and its topic; errors as Topic, and
+// Partition returns a partition and its topic. It returns the errors of [Finder.Topic], or
 // backend.ErrUnknownPartition.
 func (f *Finder) Partition(ctx context.Context, name string, index int32) (backend.Partition, backend.Topic, error) {
 	topic, err := f.Topic(ctx, name)

@@ -12,7 +12,7 @@ import (
 // Reassignment collects the leaders that a request chooses for partitions.
 type Reassignment map[backend.Partition]int32
 
-// Add notes a replica list, if it names one broker.
+// Add records that p is to move to the broker in replicas. It ignores a list that does not have exactly one broker.
 func (r Reassignment) Add(p backend.Partition, replicas []int32) {
 	if len(replicas) == 1 {
 		r[p] = replicas[0]

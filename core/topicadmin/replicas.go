@@ -10,7 +10,7 @@ import (
 	"github.com/iggykafka/gateway/internal/scaleout/topology"
 )
 
-// ReplicationHint ends a refusal that topics.accept_any_replication_factor would prevent.
+// ReplicationHint is appended to the message of a refusal that topics.accept_any_replication_factor would prevent.
 const ReplicationHint = "To accept it without storing more copies, set topics.accept_any_replication_factor in the gateway."
 
 // CheckNewReplicas is [CheckReplicas] for a new partition. With
@@ -36,8 +36,8 @@ func CheckAssignment(topics backend.Topics, node int32, replicas []int32, cfg se
 	return fault
 }
 
-// CheckReassignment checks the target of a reassignment, which must be one gateway. Unless the
-// backend is a [backend.Reassigner], that must be the leader.
+// CheckReassignment checks the target of a reassignment, which must be one gateway. Unless the backend is a
+// [backend.Reassigner], partitions cannot move, so the target must be the current leader.
 func CheckReassignment(topics backend.Topics, node int32, p backend.Partition, replicas []int32) Fault {
 	gateways := topology.GatewaysOf(topics)
 	if fault := checkBrokers(gateways, node, replicas); !fault.OK() || gateways == nil {

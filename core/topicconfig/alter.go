@@ -9,7 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// Change is one step of an IncrementalAlterConfigs (KIP-339).
+// Change is one operation of an IncrementalAlterConfigs request (KIP-339).
 type Change struct {
 	Name string
 	Op   kmsg.IncrementalAlterConfigOp
@@ -17,10 +17,9 @@ type Change struct {
 	Value string
 }
 
-// Apply returns the overrides after the changes, which are applied in order to
-// a copy; present stays as it is. It is all or nothing: an [Error] says what
-// was refused. A key that is deleted need not exist. Append and subtract work
-// on list configs, starting from the override or, without one, the default.
+// Apply applies changes, in order, to a copy of a topic's present overrides, and returns the copy. If a change or the
+// result is invalid, it returns only an [Error]. Deleting a config that is not set is no error. Append and subtract
+// work on list configs, and start from the default if the topic has no override.
 func (c *Catalog) Apply(present map[string]string, changes []Change) (map[string]string, error) {
 	after, err := ApplyChanges(present, changes, c.Lookup)
 	if err == nil {
@@ -59,8 +58,9 @@ func ApplyChanges(present map[string]string, changes []Change, lookup func(name 
 	return after, nil
 }
 
-// alterList adds the items that are missing, or takes each item out once. Lists
-// can be as long as a frame, so the time is linear.
+// alterList applies an append or a subtract to a list value. An append adds the given items that the list lacks. A
+// subtract removes one occurrence for each given item. A list can be as long as a request, so both use maps to take
+// linear time.
 func alterList(value string, ch Change) string {
 	items, given := splitList(value), splitList(ch.Value)
 	if ch.Op == kmsg.IncrementalAlterConfigOpAppend {

@@ -14,18 +14,17 @@ import (
 type Catalog struct {
 	defs   []Definition // sorted by name
 	byName map[string]*Definition
-	// Of a topic without overrides.
+	// plain and entries are the results of Resolve and Entries for a topic without overrides.
 	plain   Config
 	entries []Entry
 
 	static   []Definition // defs without the dynamic defaults
 	defaults Defaults
-	adopted  atomic.Pointer[Catalog]
+	adopted  atomic.Pointer[Catalog] // if set, it has the current dynamic defaults; see current
 }
 
-// NewCatalog returns the catalog in which the given values, by topic config
-// name, stand in for Kafka's defaults. All faults are reported at once: names
-// that do not exist, values that Kafka would refuse.
+// NewCatalog returns a catalog in which defaults, keyed by topic config name, replace Kafka's defaults. The error
+// lists every unknown name, and every value that Kafka would refuse.
 func NewCatalog(defaults map[string]string) (*Catalog, error) {
 	c := &Catalog{defs: kafka44()}
 	c.byName = make(map[string]*Definition, len(c.defs))
@@ -49,7 +48,7 @@ func NewCatalog(defaults map[string]string) (*Catalog, error) {
 	return c, nil
 }
 
-// Definitions returns all configs, sorted by name. The slice is the caller's.
+// Definitions returns all configs, sorted by name. The caller may modify the slice.
 func (c *Catalog) Definitions() []Definition { return slices.Clone(c.current().defs) }
 
 // Lookup returns the definition of a config.
@@ -98,19 +97,17 @@ func (d *Definition) validate(value string) error {
 	return invalid(name, culprit, reason)
 }
 
-// MaxValue is the longest value of a config, in bytes. Kafka counts UTF-16 units, but
-// nothing longer can be told to clients: the length of a string takes 16 bits in older
-// versions of DescribeConfigs. As a topic can have each config of [Catalog.Definitions]
-// once and no others, it bounds all of them together, to some 1.2 MB.
+// MaxValue is the maximum length of a config's value, in bytes. Kafka counts UTF-16 units instead, but a longer value
+// could not be returned to clients: older versions of DescribeConfigs encode a string's length in 16 bits. A topic
+// can have each known config only once, so this also limits all of its configs together to about 1.2 MB.
 const MaxValue = math.MaxInt16
 
-// errTooLong is the text that Kafka 4.4 has for lists that an append made too long; a
-// longer value in a request never reaches its controller, and the connection is closed.
+// errTooLong has the text that Kafka 4.4 returns when an append makes a list too long. Kafka has no text for a
+// request that itself contains such a value: it closes the connection.
 var errTooLong = Error(fmt.Sprintf("The configuration value cannot be added because it exceeds the maximum value size of %d bytes.", MaxValue))
 
-// ValidateAll checks all overrides of a topic, each by itself and against the
-// others. Of several faults it returns the one whose config sorts first. An
-// error is an [Error].
+// ValidateAll checks all overrides of a topic, each by itself and against the others. If several values are invalid,
+// it reports the config whose name sorts first. An error is an [Error].
 func (c *Catalog) ValidateAll(overrides map[string]string) error {
 	c = c.current()
 	names := slices.Sorted(maps.Keys(overrides))
@@ -141,8 +138,7 @@ func (c *Catalog) ValidateAll(overrides map[string]string) error {
 	return nil
 }
 
-// Resolve returns the effective values for a topic with the given overrides.
-// An override that Validate refuses counts as not given.
+// Resolve returns the effective values for a topic with the given overrides. An invalid override is ignored.
 func (c *Catalog) Resolve(overrides map[string]string) Config {
 	c = c.current()
 	if len(overrides) == 0 {
@@ -184,7 +180,8 @@ func (c *Catalog) resolve(overrides map[string]string) Config {
 	}
 }
 
-// flush returns the FlushMessages and FlushMs of a Config.
+// flush returns the FlushMessages and FlushMs of a Config. Kafka writes "never" as the largest int64, and Config as
+// 0. flush.ms=0 asks for a flush after every record.
 func (c *Catalog) flush(overrides map[string]string) (messages, ms int64) {
 	messages, ms = c.number(overrides, "flush.messages"), c.number(overrides, "flush.ms")
 	if ms == 0 {

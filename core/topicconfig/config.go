@@ -3,6 +3,18 @@
 // on.
 //
 // This package is for authors of backends, and of handlers that read or change topic configs.
+//
+// A topic stores only its overrides: the configs that were set for it, as a map from name to text. A [Catalog]
+// supplies everything else:
+//
+//   - [Catalog.Resolve] returns a topic's effective values as a [Config]. Most backends need only that.
+//   - [Catalog.ValidateAll] checks overrides, and [Catalog.Apply] changes them.
+//   - [Catalog.Entries] lists a topic's configs as DescribeConfigs shows them.
+//
+// A config without an override takes the first default that exists: a dynamic one that a client has set as a broker
+// config ([Defaults]), one from the gateway's configuration ([NewCatalog]), or Kafka's.
+//
+// The gateway adds three configs of its own: [Format], [Rewrite] and [MirrorSource].
 package topicconfig
 
 import "github.com/iggykafka/gateway/core/record"
@@ -12,7 +24,7 @@ type Config struct {
 	Delete               bool  // cleanup.policy holds "delete": retention applies
 	Compact              bool  // cleanup.policy holds "compact": keys are required
 	RetentionMs          int64 // retention.ms; −1 = without limit
-	RetentionBytes       int64 // retention.bytes, a partition; −1 = without limit
+	RetentionBytes       int64 // retention.bytes, per partition; −1 = without limit
 	MaxMessageBytes      int32 // max.message.bytes, of a batch
 	MaxDecompressedBytes int32 // max.decompressed.message.bytes, of a record
 	LogAppendTime        bool  // message.timestamp.type is LogAppendTime

@@ -20,7 +20,8 @@ func (d Defaults) Equal(other Defaults) bool {
 	return maps.Equal(d.Broker, other.Broker) && maps.Equal(d.Cluster, other.Cluster)
 }
 
-// coarser are the broker configs that give the default of those without one of their own.
+// coarser lists the broker configs in milliseconds that have no default in Kafka. Each falls back to a config in
+// hours, which DescribeConfigs lists as a synonym.
 var coarser = map[string]Synonym{
 	"log.retention.ms":   {"log.retention.hours", "168", kmsg.ConfigSourceDefaultConfig},
 	"log.roll.ms":        {"log.roll.hours", "168", kmsg.ConfigSourceDefaultConfig},
@@ -38,8 +39,8 @@ func (c *Catalog) current() *Catalog {
 // Defaults returns the dynamic defaults that are in effect.
 func (c *Catalog) Defaults() Defaults { return c.current().defaults }
 
-// LookupBroker returns the topic config whose default a broker config gives, under the
-// broker config's name.
+// LookupBroker finds a topic config by the name of the broker config that sets its default. For example,
+// log.retention.ms finds retention.ms. The result's Name is that of the broker config.
 func (c *Catalog) LookupBroker(name string) (Definition, bool) {
 	i := slices.IndexFunc(c.defs, func(d Definition) bool { return d.Broker == name })
 	if i < 0 || name == "" {
@@ -50,8 +51,8 @@ func (c *Catalog) LookupBroker(name string) (Definition, bool) {
 	return d, true
 }
 
-// With returns a catalog that has other dynamic defaults, and leaves c as it is. An error is
-// an [Error].
+// With returns a copy of c whose dynamic defaults are replaced by defaults. It does not change c; pass the result to
+// [Catalog.Adopt] for that. If a default is invalid, it returns an [Error].
 func (c *Catalog) With(defaults Defaults) (*Catalog, error) {
 	for _, configs := range []map[string]string{defaults.Broker, defaults.Cluster} {
 		for _, name := range slices.Sorted(maps.Keys(configs)) {
@@ -98,8 +99,8 @@ func (c *Catalog) With(defaults Defaults) (*Catalog, error) {
 // calls it, because it must also apply the new values to its topics.
 func (c *Catalog) Adopt(next *Catalog) { c.adopted.Store(next) }
 
-// BrokerEntries returns the topic defaults as broker configs. The slice is the caller's; the
-// synonyms in it are read-only.
+// BrokerEntries returns the topic defaults as broker configs. The caller may modify the slice, but not the synonyms
+// in it.
 func (c *Catalog) BrokerEntries() []Entry {
 	c = c.current()
 	var entries []Entry

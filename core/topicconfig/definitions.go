@@ -11,8 +11,8 @@ type Definition struct {
 	Name string
 	// Type is the type as DescribeConfigs v3+ writes it (KIP-569).
 	Type kmsg.ConfigType
-	// Default is the value of a topic that does not set the config: Kafka's
-	// default, the gateway's own when Set, or a dynamic one; see [Defaults].
+	// Default is the value for a topic that does not set the config. It is the dynamic default if there is one (see
+	// [Defaults]), else the gateway's configured default if Set is true, and else KafkaDefault.
 	Default string
 	// KafkaDefault is the default of Kafka 4.4.
 	KafkaDefault string
@@ -20,12 +20,10 @@ type Definition struct {
 	Set bool
 	// Broker is the broker config that gives the default, "" when none does.
 	Broker string
-	// BrokerDefault says that the broker config itself has a default, which
-	// DescribeConfigs lists among the synonyms (KIP-226). log.retention.ms, for
-	// one, has none: log.retention.hours stands in for it.
+	// BrokerDefault says that the broker config itself has a default, which DescribeConfigs lists among the synonyms
+	// (KIP-226). For example, log.retention.ms has none, because Kafka falls back to log.retention.hours.
 	BrokerDefault bool
-	// Effective says that the gateway acts on the value. The others are kept
-	// and shown.
+	// Effective says that the gateway acts on the value. Other configs are only stored and returned to clients.
 	Effective bool
 	// Documentation is one sentence.
 	Documentation string
@@ -47,7 +45,7 @@ const (
 
 const forever = "9223372036854775807"
 
-// shownOnly ends the documentation of what does not take effect.
+// shownOnly ends the documentation of a config that has no effect.
 const shownOnly = " Kept and shown; the gateway does not act on it."
 
 // kafka44 returns the topic configs of Kafka 4.4, sorted by name.

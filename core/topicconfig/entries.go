@@ -19,8 +19,7 @@ type Entry struct {
 	// Source is where the value comes from: the topic, the gateway's
 	// configuration, or Kafka's default.
 	Source kmsg.ConfigSource
-	// Synonyms lists what else would give the value, the strongest first
-	// (KIP-226).
+	// Synonyms lists the configs that can supply the value, in order of precedence (KIP-226).
 	Synonyms []Synonym
 	// Documentation is one sentence.
 	Documentation string
@@ -33,9 +32,9 @@ type Synonym struct {
 	Source kmsg.ConfigSource
 }
 
-// Entries returns all configs of a topic with the given overrides, sorted by
-// name. Values are shown as Kafka shows them: " 7 " as "7", "TRUE" as "true".
-// The slice is the caller's; the synonyms in it are shared: read only.
+// Entries returns all configs of a topic with the given overrides, sorted by name. Values are shown as Kafka shows
+// them: " 7 " as "7", "TRUE" as "true". The caller may modify the slice, but not the synonyms in it, which are
+// shared.
 func (c *Catalog) Entries(overrides map[string]string) []Entry {
 	c = c.current()
 	entries := slices.Clone(c.entries)
@@ -60,8 +59,9 @@ func (c *Catalog) Entries(overrides map[string]string) []Entry {
 	return entries
 }
 
-// AsDefaults changes the source of the named entries to Kafka's default, and returns entries. Tools
-// such as Terraform try to remove every config of the topic itself that their user has not declared.
+// AsDefaults changes the source of the named entries to Kafka's default, and returns entries. Use it for configs that
+// the gateway has set on a topic by itself. Tools such as Terraform would otherwise try to remove them, because their
+// user has not declared them.
 func AsDefaults(entries []Entry, names []string) []Entry {
 	for i := range entries {
 		if e := &entries[i]; slices.Contains(names, e.Name) {

@@ -25,7 +25,9 @@ func WithRewrite(overrides map[string]string) map[string]string {
 	return with
 }
 
-// KeepRewrite is [KeepFormat] for [Rewrite], once that is on.
+// KeepRewrite keeps [Rewrite] on across a change of a topic's overrides, if it was on before. If the change omits the
+// config, the result has it again. If the change sets it to false, KeepRewrite returns an [Error]. It modifies
+// neither map.
 func KeepRewrite(before, after map[string]string) (map[string]string, error) {
 	switch _, set := after[Rewrite]; {
 	case !Rewrites(before) || Rewrites(after):

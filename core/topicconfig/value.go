@@ -22,13 +22,12 @@ func invalid(name string, value any, reason string) error {
 	return Error(fmt.Sprintf("Invalid value %v for configuration %s: %s", value, name, reason))
 }
 
-// check looks at a parsed value: a bool, string, int64, float64 or []string.
-// It returns the reason for a refusal and the part of the value it is about,
-// or "".
+// check validates a parsed value, which is a bool, string, int64, float64 or []string. For an invalid value, it
+// returns the reason and the offending part of the value. For a valid one, reason is empty.
 type check func(name string, value any) (reason string, culprit any)
 
-// parse turns the text of a value into a bool, string, int64, float64 or
-// []string, as Kafka's ConfigDef does: blanks around it do not count.
+// parse turns the text of a value into a bool, string, int64, float64 or []string, as Kafka's ConfigDef does:
+// surrounding white space is ignored.
 func (d *Definition) parse(value string) (any, error) {
 	v := trim(value)
 	switch d.Type {
@@ -72,7 +71,7 @@ func splitList(value string) []string {
 	return lists.Map(strings.Split(value, ","), trim)
 }
 
-// trim removes what Java's String.trim does: everything up to the blank.
+// trim removes leading and trailing spaces and control characters (U+0000 to U+0020), as Java's String.trim does.
 func trim(s string) string {
 	return strings.TrimFunc(s, func(r rune) bool { return r <= ' ' })
 }
@@ -130,7 +129,8 @@ func subsetOf(names ...string) check {
 	}
 }
 
-// emptyItem is refused with a sentence of its own.
+// emptyItem is the reason for a list with an empty item. Kafka words that error differently from the others, so
+// Definition.validate treats it specially.
 const emptyItem = "values must not be empty."
 
 var replicaPair = regexp.MustCompile(`^[0-9]+:[0-9]+$`)

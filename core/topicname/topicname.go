@@ -14,8 +14,8 @@ import (
 // MaxLength is the longest name, in bytes.
 const MaxLength = 249
 
-// Check reports why no topic can have the name, in Kafka's words: a name is 1
-// to 249 bytes of [A-Za-z0-9._-], and neither "." nor "..".
+// Check returns an error, in Kafka's words, if name is not a valid topic name. A valid name is 1 to 249 bytes of
+// [A-Za-z0-9._-], and neither "." nor "..".
 func Check(name string) error {
 	switch {
 	case name == "":
@@ -37,13 +37,11 @@ func legal(c byte) bool {
 	return 'a' <= c && c <= 'z' || 'A' <= c && c <= 'Z' || '0' <= c && c <= '9' || c == '.' || c == '_' || c == '-'
 }
 
-// Key returns the name with every dot read as an underscore. Metric names do
-// not tell the two apart, so Kafka refuses a new topic whose key another topic
-// has.
+// Key returns the name with every dot replaced by an underscore. Kafka's metric names do not distinguish the two, so
+// Kafka refuses a new topic that has the same key as an existing one.
 func Key(name string) string { return strings.ReplaceAll(name, ".", "_") }
 
-// CanCollide reports whether the name has a character that Key does not tell
-// apart from another.
+// CanCollide reports whether the name has a dot or an underscore, so that another name can have the same [Key].
 func CanCollide(name string) bool { return strings.ContainsAny(name, "._") }
 
 // The names of Kafka's internal topics.

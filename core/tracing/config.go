@@ -20,21 +20,20 @@ type Config struct {
 // DefaultConfig returns the defaults.
 func DefaultConfig() Config { return Config{SampleRatio: 0.01} }
 
-// Validate returns all faults of the configuration as one error, each with the
-// name of its key; nil when there is none.
+// Validate joins all configuration errors, each prefixed with its key. It returns nil if there are none.
 func (c Config) Validate() error {
 	var errs []error
 	if c.Endpoint != "" {
 		u, err := url.Parse(c.Endpoint)
 		const remedy = "write http://host:port or https://host:port"
 		switch {
-		case err != nil || u.Opaque != "": // which may hold a password
+		case err != nil || u.Opaque != "": // do not quote the value, which may hold a password
 			errs = append(errs, fmt.Errorf("tracing.endpoint: is not a URL; %s", remedy))
 		case u.Host == "" || u.Scheme != "http" && u.Scheme != "https":
 			errs = append(errs, fmt.Errorf("tracing.endpoint: %q is not an HTTP URL; %s", u.Redacted(), remedy))
 		}
 	}
-	if !(c.SampleRatio >= 0 && c.SampleRatio <= 1) { // so that NaN is none
+	if !(c.SampleRatio >= 0 && c.SampleRatio <= 1) { // negated, so that NaN is refused too
 		errs = append(errs, fmt.Errorf("tracing.sample_ratio: %v is not between 0 and 1", c.SampleRatio))
 	}
 	return errors.Join(errs...)

@@ -15,13 +15,13 @@ import (
 )
 
 const (
-	// queueLength is the number of spans that wait for the collector at most.
+	// queueLength is the maximum number of spans that wait to be exported.
 	queueLength = 4096
 	// exportTimeout bounds one delivery; what is not delivered is dropped.
 	exportTimeout = 5 * time.Second
 	// stopTimeout bounds the last delivery, when the gateway stops.
 	stopTimeout = 2 * time.Second
-	// quiet is how long the log says nothing more of a collector that fails.
+	// quiet is the minimum time between two warnings about failed exports.
 	quiet = time.Minute
 )
 
@@ -36,8 +36,7 @@ func NewExporter(c Config, log *zap.Logger) (*Exporter, error) {
 	opts := []otlptracehttp.Option{
 		otlptracehttp.WithEndpointURL(withPath(c.Endpoint)),
 		otlptracehttp.WithTimeout(exportTimeout),
-		// No second attempt: meanwhile the queue would fill, and spans are not
-		// worth it.
+		// Do not retry. The queue would fill up meanwhile, and a lost span does little harm.
 		otlptracehttp.WithRetry(otlptracehttp.RetryConfig{Enabled: false}),
 	}
 	client, err := otlptracehttp.New(context.Background(), opts...)
@@ -66,7 +65,7 @@ func service(log *zap.Logger) *resource.Resource {
 	return r
 }
 
-// withPath adds the path of the protocol to a URL that has none.
+// withPath adds OTLP's default path to a URL that has no path.
 func withPath(endpoint string) string {
 	if u, err := url.Parse(endpoint); err == nil && (u.Path == "" || u.Path == "/") {
 		u.Path = "/v1/traces"
@@ -85,23 +84,23 @@ func version() string {
 // Tracer returns the tracer whose spans are delivered.
 func (e *Exporter) Tracer() *Tracer { return New(e.provider) }
 
-// Stop delivers what is in the queue, if that does not take long, and ends the
-// exporter. A collector that is not there is no error of the gateway.
+// Stop exports the queued spans, for at most two seconds, and shuts the exporter down. It ignores errors, because an
+// unreachable collector must not fail the gateway's shutdown.
 func (e *Exporter) Stop(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, stopTimeout)
 	defer cancel()
 	_ = e.provider.Shutdown(ctx)
 }
 
-// quietly logs what fails, once in a while, in place of the SDK, which would have
-// every failure written to the standard log.
+// quietly wraps an exporter, and logs its failures at most once a minute. It hides them from the SDK, which would
+// write each one to the standard log.
 type quietly struct {
 	sdktrace.SpanExporter
 	log *zap.Logger
 
 	mu     sync.Mutex
-	lost   int       // spans since the last line
-	silent time.Time // until then
+	lost   int       // spans dropped since the last warning
+	silent time.Time // no warning is logged before this time
 }
 
 func (q *quietly) ExportSpans(ctx context.Context, spans []sdktrace.ReadOnlySpan) error {

@@ -7,9 +7,8 @@ import (
 	"go.uber.org/zap"
 )
 
-// Module provides *Tracer, nil where tracing.endpoint is not set. It asks for a
-// Config and a *zap.Logger. What is in the queue is delivered when the graph
-// stops.
+// Module provides *Tracer, which is nil if tracing.endpoint is not set. It needs a Config and a *zap.Logger. When the
+// application stops, it tries to export the queued spans.
 var Module = fx.Module("tracing", fx.Provide(provide))
 
 func provide(lc fx.Lifecycle, c Config, log *zap.Logger) (*Tracer, error) {

@@ -1,12 +1,10 @@
-// Package tracing tells an OpenTelemetry collector what requests did, where
-// tracing.endpoint names one: a span for each request, and below it one for each
-// call to the backend. Where it names none, nothing is done at all.
+// Package tracing exports traces to the OpenTelemetry collector at tracing.endpoint. A traced request has one span,
+// with a child span for each call to the backend. Without an endpoint, tracing does no work.
 //
 // This package is for programs that list their modules themselves, instead of gateway.Admin().
 //
-// A collector that cannot be reached costs clients nothing: spans wait in a queue
-// of fixed length, what does not fit is dropped, and the log says so once a
-// minute.
+// A collector that cannot be reached costs clients nothing: spans wait in a queue of fixed length, and are dropped if
+// it is full. Failed exports are logged at most once a minute.
 package tracing
 
 import (
@@ -15,8 +13,8 @@ import (
 	"github.com/iggykafka/gateway/internal/requests/tracer"
 )
 
-// Tracer begins spans with its method Start. Where there is no tracing there is a nil *Tracer, which
-// must not be asked for any.
+// Tracer starts spans with its method Start. A nil *Tracer means that tracing is disabled, and Start must not be
+// called on it.
 type Tracer = tracer.Tracer
 
 // New returns a tracer whose spans go to a provider.

@@ -152,14 +152,14 @@ func (r *Reader) large(ctx context.Context, f *Frame, size int, lease *guard.Lea
 		return err
 	}
 	r.r += PrefixSize
-	var store [20]*Buffer // parts double: enough for any size
+	var store [20]*Buffer // each part doubles the total, so 20 are enough for any size
 	parts := store[:0]
 	defer func() {
 		for _, part := range parts {
 			r.pool.Put(part)
 		}
 	}()
-	have, due := 0, (size-firstStep+1)/2 // bytes that must come before the whole is lent
+	have, due := 0, (size-firstStep+1)/2 // due must arrive before the full buffer is taken
 	if time.Since(r.lastAt) <= streamGap {
 		due -= r.lastSize
 	}
@@ -186,7 +186,7 @@ func (r *Reader) large(ctx context.Context, f *Frame, size int, lease *guard.Lea
 		at += copy(f.Payload[at:], part.B)
 		r.pool.Put(part)
 	}
-	clear(parts) // the lease does not cover them beside the whole, and the rest may take long to arrive
+	clear(parts) // drop the references now: the lease covers only the full buffer, and fill may wait long
 	err := r.fill(f.Payload[at:])
 	r.lastSize, r.lastAt = size, time.Now()
 	return err

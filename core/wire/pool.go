@@ -5,20 +5,18 @@ import (
 	"sync"
 )
 
-// The pooled capacities are powers of two between these. Larger buffers are
-// left to the garbage collector.
+// Pooled buffers have capacities from 2^minClass to 2^maxClass, in powers of two. Larger buffers are left to the
+// garbage collector.
 const (
 	minClass = 12 // 4 KiB
 	maxClass = 27 // 128 MiB
 )
 
-// Buffer is a byte slice on loan from a [Pool]. Who holds it may replace B by
-// a larger slice, as append does.
+// Buffer is a byte slice on loan from a [Pool]. Its holder may replace B with a larger slice, as append does.
 type Buffer struct{ B []byte }
 
-// Pool lends buffers for frames and answers. Buffers that nobody uses are
-// collected, so what it keeps after a burst is gone after two collections.
-// The zero Pool is ready, and safe for concurrent use.
+// Pool reuses buffers for frames and responses. Like a sync.Pool, it loses unused buffers after two garbage
+// collections, so a burst does not keep memory. The zero Pool is ready to use, and safe for concurrent use.
 type Pool struct {
 	classes [maxClass - minClass + 1]sync.Pool
 }
@@ -35,7 +33,7 @@ func (p *Pool) Get(n int) *Buffer {
 	return &Buffer{B: make([]byte, 0, 1<<class)}
 }
 
-// Put gives a buffer back. Nil is allowed; what the buffer held is lost.
+// Put returns a buffer to the pool, and discards its contents. b may be nil.
 func (p *Pool) Put(b *Buffer) {
 	if b == nil {
 		return

@@ -1,6 +1,5 @@
-// Package recordtest builds record batches for tests: any codec, headers, null
-// keys and values, idempotent producers, and broken ones by writing over the
-// bytes of a good one.
+// Package recordtest builds record batches for tests: with any codec, headers, null keys and values, or an idempotent
+// producer. To build a broken batch, use [Batch.WithPayload], or change the bytes of a valid one and call [Seal].
 //
 // This package is for tests of backends, decorators and handlers.
 package recordtest
@@ -21,8 +20,8 @@ import (
 	"github.com/iggykafka/gateway/core/record"
 )
 
-// Time is the timestamp, in ms since the epoch, of records that name none. It
-// lies in the past, as the default bounds of a topic allow.
+// Time is the timestamp, in ms since the epoch, of a Record whose Timestamp is 0. It lies in the past, which a
+// topic's default limits on timestamps allow.
 const Time int64 = 1_700_000_000_000
 
 // Record is one record. Nil Key and Value are null.
@@ -32,8 +31,8 @@ type Record struct {
 	Timestamp  int64 // ms since the epoch; 0 means Time
 }
 
-// Batch describes a batch. Make one with New or Values, which set what a
-// producer without idempotence sends, and change its fields.
+// Batch describes a batch. Create one with New or Values, and then change its fields. Both return a batch of a
+// producer without idempotence.
 type Batch struct {
 	Records    []Record
 	BaseOffset int64
@@ -107,7 +106,7 @@ func (b Batch) Bytes() []byte {
 			TimestampDelta64: ts - out.FirstTimestamp, OffsetDelta: int32(i),
 			Key: r.Key, Value: r.Value, Headers: r.Headers,
 		}
-		// The length is the first field, and a varint.
+		// Encode once to measure the record. Its first field is its length, which takes one byte while it is 0.
 		k.Length = int32(len(k.AppendTo(nil)) - 1)
 		plain = k.AppendTo(plain)
 	}
@@ -127,8 +126,8 @@ func (b Batch) Batch(t testing.TB) record.Batch {
 	return parsed
 }
 
-// WithPayload returns a batch like b whose records are these bytes, compressed
-// or not: what a faulty producer may send.
+// WithPayload returns a batch like b with payload in place of its encoded records, and a valid length and CRC.
+// payload is used as it is, so it can be what a faulty producer would send.
 func (b Batch) WithPayload(payload []byte) []byte {
 	whole := b.Bytes()
 	out := append(whole[:record.HeaderSize:record.HeaderSize], payload...)

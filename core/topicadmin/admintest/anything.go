@@ -43,8 +43,8 @@ func Fuzz[S Store](f *testing.F, open func(testing.TB) (handler.Handler, S)) {
 	handlertest.Fuzz(f, h)
 }
 
-// Scenarios runs the files of testdata over a handler and the commands of its
-// store.
+// Scenarios is handlertest.Scenarios for the files in testdata, with the handler that open returns and the commands
+// of its store.
 func Scenarios[S Store](t *testing.T, open func(testing.TB) (handler.Handler, S)) {
 	t.Helper()
 	handlertest.Scenarios(t, "testdata", func(t *testing.T) handlertest.Env {
@@ -53,10 +53,9 @@ func Scenarios[S Store](t *testing.T, open func(testing.TB) (handler.Handler, S)
 	})
 }
 
-// Anything puts random requests of every version to a handler over a store that
-// has some topics. Their values come from a small pool, so that names meet,
-// repeat and collide. Whatever they are, the handler must answer, in the layout
-// of the version.
+// Anything sends random requests of random supported versions to a handler whose store has a few topics. The values
+// come from a small pool, so that names often match, repeat and collide. For every request, the handler must return a
+// response that decodes at the request's version.
 func Anything[S Store](t *testing.T, open func(testing.TB) (handler.Handler, S)) {
 	t.Helper()
 	rapid.Check(t, func(rt *rapid.T) {
@@ -71,7 +70,7 @@ func Anything[S Store](t *testing.T, open func(testing.TB) (handler.Handler, S))
 			req.SetVersion(rapid.Int16Range(spec.Min, spec.Max).Draw(rt, "version"))
 			draw(rt, reflect.ValueOf(req).Elem())
 
-			// Through the encoding: a version may not have all fields.
+			// Encode and decode the request, which resets the fields that its version lacks.
 			body := req.AppendTo(nil)
 			_, err := spec.Shape.Check(req.GetVersion(), body, 1<<20)
 			require.NoError(rt, err)

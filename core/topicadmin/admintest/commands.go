@@ -16,7 +16,7 @@ import (
 	"github.com/iggykafka/gateway/core/settings"
 )
 
-// Errors are the failures that the command fail knows, by name.
+// Errors maps the names that the scenario command "fail" accepts to their errors.
 var Errors = map[string]error{
 	"unavailable":     backend.ErrUnavailable,
 	"outcome-unknown": backend.ErrOutcomeUnknown,
@@ -32,7 +32,7 @@ var Errors = map[string]error{
 // Node returns node 1.
 func Node() *settings.Node { return &settings.Node{ID: 1} }
 
-// Call is a request that came to gateway.example:9092.
+// Call returns a call on a plaintext listener that advertises gateway.example:9092.
 func Call() handler.Call {
 	return handler.Call{Listener: handler.Listener{Name: "default", Protocol: "PLAINTEXT", Host: "gateway.example", Port: 9092}}
 }

@@ -14,11 +14,11 @@ import (
 	"github.com/iggykafka/gateway/core/handlertest"
 )
 
-// Codes are what a handler answers when its store fails.
+// Codes are the Kafka error codes that a handler must return for the three kinds of backend failure.
 type Codes struct{ Unavailable, OutcomeUnknown, Storage int16 }
 
-// The codes of requests about topics, about the logs of partitions, and about
-// where logs lie; see package errcode.
+// These are the Codes of requests about topics, about partitions' logs, and about log directories; see package
+// errcode.
 var (
 	TopicCodes = Codes{41, 7, 56}
 	LogCodes   = Codes{6, 7, 56}
@@ -31,11 +31,11 @@ func Failing(t *testing.T, s *Topics, h handler.Handler, request func(version in
 	FailingWith(t, TopicCodes, s, "", h, request, codes)
 }
 
-// FailingWith puts a request to a handler whose store fails in one method, or in
-// every one for "", at every version and for every kind of failure. The answer
-// must decode in the layout of its version, and codes, which returns the error
-// codes of a response, must give at least one, and only the one that the failure
-// has.
+// FailingWith tests how a handler reports failures of its store. It makes the store's method with the given name
+// fail, or all methods if the name is "". It then sends a request at every version, for every kind of failure.
+//
+// codes must return the error codes in a response. There must be at least one, and each must be the code that want
+// has for the failure.
 func FailingWith(t *testing.T, want Codes, s *Topics, method string, h handler.Handler, request func(version int16) kmsg.Request, codes func(kmsg.Response) []int16) {
 	t.Helper()
 	call := handler.Call{MaxFrame: 1 << 20}
@@ -73,9 +73,8 @@ func FailingWith(t *testing.T, want Codes, s *Topics, method string, h handler.H
 	s.Before = nil
 }
 
-// Expired puts a request to a handler whose context has ended. The handler must
-// answer REQUEST_TIMED_OUT (7) for each topic and leave the store as it is, which
-// has topics a and b.
+// Expired calls a handler with a canceled context. The store has the topics a and b, and req must have two entries.
+// The handler must return REQUEST_TIMED_OUT (7) for both, and leave the store unchanged.
 func Expired(t *testing.T, open func(testing.TB) (handler.Handler, *Topics), req kmsg.Request, codes func(kmsg.Response) []int16) {
 	t.Helper()
 	h, s := openTwo(t, open)
@@ -89,8 +88,8 @@ func Expired(t *testing.T, open func(testing.TB) (handler.Handler, *Topics), req
 	require.Equal(t, before, s.String())
 }
 
-// Spent puts a request to a handler that gets no memory. The connection must close, and
-// the store, which has topics a and b, must stay as it is.
+// Spent calls a handler with an exhausted memory budget. The handler must return the budget's error, and leave the
+// store, which has the topics a and b, unchanged.
 func Spent(t *testing.T, open func(testing.TB) (handler.Handler, *Topics), req kmsg.Request) {
 	t.Helper()
 	h, s := openTwo(t, open)

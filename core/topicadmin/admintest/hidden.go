@@ -16,12 +16,12 @@ import (
 	"github.com/iggykafka/gateway/core/security"
 )
 
-// hiddenTopics are there, and may not be seen.
+// hiddenTopics are the topics for which the caller has no permission.
 var hiddenTopics = []string{"b", "x.y"}
 
-// Hidden puts random requests, as those of Anything, to two handlers: over a store
-// that has topics which the caller may do nothing with, and over one without them.
-// The answers must be the same, and what is hidden must stay as it is.
+// Hidden checks that a handler does not reveal topics for which the caller has no permission. It sends the same
+// random requests to two handlers, of which only one has those topics in its store. The responses must be identical,
+// and the hidden topics must not change.
 func Hidden[S Store](t *testing.T, open func(testing.TB) (handler.Handler, S)) {
 	t.Helper()
 	rapid.Check(t, func(rt *rapid.T) {
@@ -63,8 +63,8 @@ func Hidden[S Store](t *testing.T, open func(testing.TB) (handler.Handler, S)) {
 	})
 }
 
-// takeTime gives a request a minute, if it has any time at all: it must not run out
-// for one handler and not for the other.
+// takeTime raises a request's positive timeout to a minute, so that it cannot expire for only one of the two
+// handlers.
 func takeTime(req kmsg.Request) {
 	timeout := reflect.ValueOf(req).Elem().FieldByName("TimeoutMillis")
 	if timeout.IsValid() && timeout.Int() > 0 {
@@ -72,8 +72,8 @@ func takeTime(req kmsg.Request) {
 	}
 }
 
-// hiddenRights are all rights to the hidden topics, and those to the cluster that
-// would stand for them.
+// hiddenRights returns the permissions to deny: every operation on the hidden topics, and CLUSTER_ACTION, which can
+// substitute for them.
 func hiddenRights() (rights []handlertest.Right) {
 	for op := kmsg.ACLOperationRead; op <= kmsg.ACLOperationIdempotentWrite; op++ {
 		for _, name := range hiddenTopics {
@@ -83,7 +83,7 @@ func hiddenRights() (rights []handlertest.Right) {
 	return append(rights, handlertest.Right{Operation: kmsg.ACLOperationClusterAction, On: security.Cluster})
 }
 
-// hiddenState is what could have been changed of the hidden topics.
+// hiddenState returns the hidden topics and their bounds, for comparison before and after the requests.
 func hiddenState(rt *rapid.T, s Store) (state []any) {
 	for _, name := range hiddenTopics {
 		topic, err := s.Topic(context.Background(), name)

@@ -13,8 +13,8 @@ import (
 	"github.com/iggykafka/gateway/core/backend"
 )
 
-// Logs is a Topics whose partitions have logs: not records, but what tools ask
-// of them. A partition has an empty log unless Set says otherwise.
+// Logs is a [Topics] whose partitions also have fake logs. A fake log has no records, only what admin tools ask
+// about: its bounds, size and producers. Each log is empty until [Logs.Set] replaces it.
 type Logs struct {
 	*Topics
 	// Dir is what LogDir answers.
@@ -24,7 +24,7 @@ type Logs struct {
 	logs map[backend.Partition]Log
 }
 
-// Log is one of them.
+// Log is the fake log of one partition.
 type Log struct {
 	backend.Bounds
 	Size      int64 // bytes
@@ -120,8 +120,7 @@ func (s *Logs) Sizes(_ context.Context, topic uuid.UUID) ([]int64, error) {
 //	log topic=orders partition=1 start=2 end=5 size=120
 //	producer topic=orders partition=1 id=7 epoch=1 sequence=4 time=1000
 //
-// The first replaces a log, the second adds a producer to it; what is left out
-// is 0.
+// The first replaces a log, the second adds a producer to it; an omitted number is 0.
 func (s *Logs) Commands() map[string]func(*testing.T, *datadriven.TestData) string {
 	commands := s.Topics.Commands()
 	of := func(t *testing.T, d *datadriven.TestData) backend.Partition {

@@ -29,8 +29,8 @@ const ClusterID = "iggykafkaAAAAAAAAAAAAA"
 // 00000001-0000-0000-0000-000000000000, and so on.
 type Topics struct {
 	Catalog *topicconfig.Catalog
-	// Before, when set, runs before each method, named as in the interface; its
-	// error is what the method returns.
+	// Before, if not nil, is called at the start of each backend method with that method's name. If it returns an
+	// error, the method fails with it.
 	Before func(method string) error
 
 	mu     sync.Mutex
@@ -112,7 +112,7 @@ func (s *Topics) CreateTopic(_ context.Context, n backend.NewTopic) (backend.Top
 	return s.Create(n.Name, n.Partitions, n.Overrides)
 }
 
-// Create makes a topic without asking Before.
+// Create creates a topic without calling Before.
 func (s *Topics) Create(name string, partitions int32, overrides map[string]string) (backend.Topic, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
