@@ -47,7 +47,8 @@ func (d *Dispatcher) openAccount(from *Caller, r *route) {
 		return
 	}
 	from.account = account{}
-	if r.spec.Unmetered || from.Listener.Internal || from.Session != nil && !from.Session.LoggedIn() { // Unmetered: the API is exempt from quotas
+	exempt := r.spec.Unmetered || from.Listener.Internal
+	if exempt || from.Session != nil && !from.Session.LoggedIn() {
 		return
 	}
 	from.account.quotas, from.account.who = d.quotas, from.requester()

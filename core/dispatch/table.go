@@ -114,7 +114,8 @@ func (t *Table) Specs() []handler.Spec { return t.specs }
 // request that is flexible at one version is flexible at all later ones.
 func flexibleFrom(req kmsg.Request, r handler.Range) int16 {
 	for v := r.Min; v <= r.Max; v++ {
-		if req.SetVersion(v); req.IsFlexible() {
+		req.SetVersion(v)
+		if req.IsFlexible() {
 			return v
 		}
 	}

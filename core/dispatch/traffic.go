@@ -89,7 +89,8 @@ func acceptedPartitions(req *kmsg.ProduceRequest, resp *kmsg.ProduceResponse) ma
 	for i := range req.Topics {
 		refused += len(req.Topics[i].Partitions)
 	}
-	if eachAccepted(func(producedPartition) { refused-- }); refused == 0 {
+	eachAccepted(func(producedPartition) { refused-- })
+	if refused == 0 {
 		return nil
 	}
 	accepted := map[producedPartition]bool{}

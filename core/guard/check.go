@@ -60,7 +60,8 @@ type walk struct {
 }
 
 func (w *walk) charge(n int64) error {
-	if w.cost += n; w.cost > w.limit {
+	w.cost += n
+	if w.cost > w.limit {
 		return fmt.Errorf("%w: over %d bytes", ErrTooCostly, w.limit)
 	}
 	return nil

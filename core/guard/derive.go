@@ -27,7 +27,8 @@ func SchemaOf(req kmsg.Request) Schema {
 	root := withDefaults(t)
 	p, s := probe{root.Addr().Interface().(kmsg.Request)}, Schema{flexible: NeverFlexible}
 	for v := p.MaxVersion(); v >= 0; v-- {
-		if p.SetVersion(v); p.IsFlexible() {
+		p.SetVersion(v)
+		if p.IsFlexible() {
 			s.flexible = v
 		}
 	}
@@ -64,7 +65,8 @@ const unchanged = math.MaxInt
 func (p probe) position(version int16, v, value reflect.Value) (at int) {
 	p.SetVersion(version)
 	before, after := p.AppendTo(nil), []byte(nil)
-	if with(v, value, func() { after = p.AppendTo(nil) }); bytes.Equal(before, after) {
+	with(v, value, func() { after = p.AppendTo(nil) })
+	if bytes.Equal(before, after) {
 		return unchanged
 	}
 	for before[at] == after[at] { // no body is a prefix of another

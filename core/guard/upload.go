@@ -46,7 +46,10 @@ type upload struct {
 // get its memory. It waits like any other request.
 func (l *Lease) BeginUpload(size int64, wait time.Duration, waited func(time.Duration)) {
 	b := l.budget
-	if b == nil || size > b.onTime-uploadReserve(b.onTime) {
+	if b == nil {
+		return
+	}
+	if largestUpload := b.onTime - uploadReserve(b.onTime); size > largestUpload {
 		return
 	}
 	l.upload = &upload{wait: wait, waited: waited, place: b.sem.Place(size), unreserved: size - l.left}

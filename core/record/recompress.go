@@ -113,7 +113,9 @@ func (x *xerialWriter) Write(p []byte) (n int, err error) {
 	}
 	for err == nil && n < len(p) {
 		size := min(xerialBlock-len(x.plain), len(p)-n)
-		if x.plain, n = append(x.plain, p[n:n+size]...), n+size; len(x.plain) == xerialBlock {
+		x.plain = append(x.plain, p[n:n+size]...)
+		n += size
+		if len(x.plain) == xerialBlock {
 			err = x.flush()
 		}
 	}

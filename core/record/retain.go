@@ -39,7 +39,8 @@ func (t *Retainer) Select(ctx context.Context, b Batch, limit int, keep func(*Re
 	t.kept, t.count = t.kept[:0], 0
 	total := 0
 	err := b.Read(ctx, int32(min(limit, math.MaxInt32)), func(r *Record) error {
-		if total += RecordSize(r); total > limit {
+		total += RecordSize(r)
+		if total > limit {
 			return oversized{fmt.Errorf("%w: records of more than %d bytes", ErrInvalid, limit)}
 		}
 		stays := keep(r)

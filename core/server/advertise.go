@@ -146,7 +146,8 @@ func fromBrowser(h http.Header) bool {
 // counts as ready, because a test fixture may wait for readiness before it sends GET /advertise.
 func (s *Server) checkAddresses() error {
 	for _, l := range s.listeners {
-		if l.learned != nil && l.address().Host == "" && (l.learned.wanted.Load() || time.Now().After(l.learned.due)) {
+		unknown := l.learned != nil && l.address().Host == ""
+		if unknown && (l.learned.wanted.Load() || time.Now().After(l.learned.due)) {
 			return fmt.Errorf("%s has not learned its address since the start; send GET /advertise to the address that its clients use", l.cfg.Name)
 		}
 	}

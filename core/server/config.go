@@ -202,7 +202,8 @@ func parseAdvertise(s string) (host string, port int, err error) {
 		return "", 0, fmt.Errorf("%q is not an address that clients can connect to", s)
 	}
 	address, _, _ := strings.Cut(host, "%") // without the zone of an IPv6 address
-	if strings.ContainsAny(host, "/[]") || len(host) > maxHostName || strings.Contains(host, ":") && net.ParseIP(address) == nil {
+	invalidIPv6 := strings.Contains(host, ":") && net.ParseIP(address) == nil
+	if strings.ContainsAny(host, "/[]") || len(host) > maxHostName || invalidIPv6 {
 		return "", 0, fmt.Errorf("%q is not a host or host:port", s)
 	}
 	return host, port, nil

@@ -250,7 +250,8 @@ func (c *conn) respond(t *turn) error {
 		c.markIdentified()
 	}
 	if answer != nil {
-		if err = c.send(answer, &t.lease); err == nil && answer.Last() {
+		err = c.send(answer, &t.lease)
+		if err == nil && answer.Last() {
 			err = errLastResponse
 		}
 		answer.Release()

@@ -55,7 +55,7 @@ func (c *conn) follow(left time.Duration) {
 	t.early = false
 	// The previous request's error is the reason to close, unless the read has failed too and that error only reports
 	// the disconnect.
-	if before != nil && !(err != nil && c.gone(before)) {
+	if before != nil && (err == nil || !c.gone(before)) {
 		err = before
 	}
 	if err != nil {

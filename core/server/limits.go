@@ -57,11 +57,13 @@ func (p *connSlots) take(c *conn) (evicted *conn, err error) {
 		return nil, errAddressFull
 	}
 	if l := c.listener; l.cfg.MaxConnections > 0 && l.usedSlots >= l.cfg.MaxConnections {
-		if evicted = l.evictionCandidate(c.from); evicted == nil {
+		evicted = l.evictionCandidate(c.from)
+		if evicted == nil {
 			return nil, errListenerFull
 		}
 	} else if p.open >= p.most {
-		if evicted = c.s.evictionCandidate(c.from); evicted == nil {
+		evicted = c.s.evictionCandidate(c.from)
+		if evicted == nil {
 			return nil, errFull
 		}
 	}
@@ -111,7 +113,8 @@ func (p *connSlots) leave(c *conn) {
 	if c.address == nil {
 		return
 	}
-	if c.address.open--; c.address.open == 0 {
+	c.address.open--
+	if c.address.open == 0 {
 		delete(p.addresses, c.from)
 	}
 	p.open--

@@ -203,7 +203,8 @@ func (l *listener) accept(socket net.Listener) {
 		case err == nil:
 			failures = 0
 			l.admit(nc)
-			if taken++; taken >= burst {
+			taken++
+			if taken >= burst {
 				if left := burstInterval - time.Since(began); left > 0 {
 					time.Sleep(left) // much shorter than a shutdown takes
 				}
@@ -217,7 +218,8 @@ func (l *listener) accept(socket net.Listener) {
 				zap.Error(err))
 		}
 		l.s.with.observer.TurnedAway(l.cfg.Name, netip.Addr{}, err)
-		if failures++; backoff.Sleep(l.s.drain, retries.Delay(failures)) != nil {
+		failures++
+		if backoff.Sleep(l.s.drain, retries.Delay(failures)) != nil {
 			return
 		}
 	}

@@ -136,7 +136,8 @@ func (c *conn) admit(t *turn) error {
 		}
 		c.pipeline.dropClaims()
 	}
-	if t.before = c.pipeline.last(); t.before != nil {
+	t.before = c.pipeline.last()
+	if t.before != nil {
 		t.lease.ReadEarly(t.before)
 		return nil
 	}
@@ -147,9 +148,11 @@ func (c *conn) admit(t *turn) error {
 // progress at a time, and none while it is muted.
 func (c *conn) makeRoom(t *turn) error {
 	if c.s.dispatch.Overlaps(t.frame.Payload) {
-		err := c.limitOverlap(t)
-		if err != nil || !c.throttledLately() && !c.s.draining() {
+		if err := c.limitOverlap(t); err != nil {
 			return err
+		}
+		if !c.throttledLately() && !c.s.draining() {
+			return nil
 		}
 	}
 	if err := c.pipeline.shrink(0); err != nil {
@@ -169,7 +172,8 @@ func (c *conn) limitOverlap(t *turn) error {
 		if err := c.pipeline.shrink(requests.MaxSharedSyncOverlap(t.size) - 1); err != nil {
 			return err
 		}
-		if t.extra = len(c.pipeline) >= handler.MaxOverlap && c.s.extraSlots.TryAcquire(1); t.extra {
+		t.extra = len(c.pipeline) >= handler.MaxOverlap && c.s.extraSlots.TryAcquire(1)
+		if t.extra {
 			return nil
 		}
 	}

@@ -137,7 +137,8 @@ func New(
 	s.refusedClients = newRefusedClients()
 	s.bulk = newBulk(&s.pool)
 	s.records.New = func() any { return bufio.NewWriterSize(nil, oneRecord) }
-	if s.computing = s.with.turns; s.computing == nil {
+	s.computing = s.with.turns
+	if s.computing == nil {
 		s.computing = security.NewCPULimiter()
 	}
 	s.rates = newRates(s.with.quotas)

@@ -26,10 +26,18 @@ type crowds []*crowd
 
 func (c crowds) Len() int           { return len(c) }
 func (c crowds) Less(i, j int) bool { return c[i].List.Len() > c[j].List.Len() }
-func (c crowds) Swap(i, j int)      { c[i], c[j] = c[j], c[i]; c[i].at, c[j].at = i, j }
+
+func (c crowds) Swap(i, j int) {
+	c[i], c[j] = c[j], c[i]
+	c[i].at, c[j].at = i, j
+}
 
 // Push implements heap.Interface.
-func (c *crowds) Push(x any) { x.(*crowd).at = len(*c); *c = append(*c, x.(*crowd)) }
+func (c *crowds) Push(x any) {
+	added := x.(*crowd)
+	added.at = len(*c)
+	*c = append(*c, added)
+}
 
 // Pop implements heap.Interface.
 func (c *crowds) Pop() any {

@@ -78,7 +78,8 @@ func (t *turnstile) advance() error {
 	if t.gone() {
 		return net.ErrClosed
 	}
-	if t.throttledQueue = t.suspect(); t.throttledQueue {
+	t.throttledQueue = t.suspect()
+	if t.throttledQueue {
 		if err := t.all.Suspects.Take(t.ctx); err != nil {
 			return err
 		}

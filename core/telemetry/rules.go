@@ -76,12 +76,15 @@ func (s *Store) match(c *client, id uuid.UUID, clientID string, peer Peer) {
 	matched := false
 	for _, r := range *rules {
 		if r.matches(values) {
-			matched, t.interval, t.prefixes = true, min(t.interval, r.Interval), append(t.prefixes, prefixesOf(r.Metrics)...)
+			matched = true
+			t.interval = min(t.interval, r.Interval)
+			t.prefixes = append(t.prefixes, prefixesOf(r.Metrics)...)
 		}
 	}
 	if matched {
 		slices.Sort(t.prefixes)
-		if t.prefixes = slices.Compact(t.prefixes); slices.Contains(t.prefixes, "") {
+		t.prefixes = slices.Compact(t.prefixes)
+		if slices.Contains(t.prefixes, "") { // all metrics
 			t.prefixes = []string{""}
 		}
 		t.id ^= int32(crc32.Checksum(fmt.Appendf(nil, "%q %v", t.prefixes, t.interval), castagnoli))

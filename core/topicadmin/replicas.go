@@ -27,7 +27,9 @@ func CheckAssignment(topics backend.Topics, node int32, replicas []int32, cfg se
 		fault = noReplicas(replicas)
 	}
 	sorted := slices.Sorted(slices.Values(replicas))
-	switch valid := len(sorted) > 0 && sorted[0] >= 0 && len(slices.Compact(sorted)) == len(replicas); {
+	// A list is valid for some Kafka cluster if it is not empty, and has no negative or repeated ID.
+	valid := len(sorted) > 0 && sorted[0] >= 0 && len(slices.Compact(sorted)) == len(replicas)
+	switch {
 	case valid && cfg.AcceptAnyReplicationFactor:
 		return Fault{}
 	case valid && len(replicas) > 1:

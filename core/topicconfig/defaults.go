@@ -105,7 +105,8 @@ func (c *Catalog) BrokerEntries() []Entry {
 	c = c.current()
 	var entries []Entry
 	for i, e := range c.entries {
-		if e.Name = c.defs[i].Broker; e.Name != "" {
+		e.Name = c.defs[i].Broker
+		if e.Name != "" {
 			entries = append(entries, e)
 		}
 	}

@@ -48,7 +48,8 @@ func checkNoStore(dir *volume.Dir) error {
 			return dir.Unusable(err)
 		}
 	}
-	if metaErr == nil || len(topics) > 0 && !dir.FS.Exists(dir.Join(volume.RestoreDir)) {
+	hasMetadata := metaErr == nil
+	if hasMetadata || len(topics) > 0 && !dir.FS.Exists(dir.Join(volume.RestoreDir)) {
 		return fmt.Errorf("storage.dir %s already contains a store: restore into a new directory; nothing has been changed", dir.Name)
 	}
 	return nil

@@ -54,7 +54,9 @@ func countDroppable(log segment.Snapshot, cfg topicconfig.Config, now int64) int
 		overSize := cfg.RetentionBytes >= 0 && total-g.Size >= cfg.RetentionBytes
 		// Retention does not apply to a mirror, a copy of another cluster's topic. Its log start
 		// offset follows that of the original.
-		due := cfg.Delete && cfg.MirrorSource == "" && (tooOld || overSize) || g.Next <= log.Start
+		expired := cfg.Delete && cfg.MirrorSource == "" && (tooOld || overSize)
+		belowStart := g.Next <= log.Start
+		due := expired || belowStart
 		if !due || !g.Droppable() {
 			return i
 		}

@@ -276,7 +276,9 @@ func (rw *rewriter) retain(ctx context.Context, b record.Batch, endsSegment bool
 		return nil, err
 	}
 	// Drop a batch that has become empty, unless it is the last of its segment or producer.
-	if producersLast, ok := rw.producers[b.ProducerID]; kept == 0 && !endsSegment && (!ok || producersLast != b.BaseOffset) {
+	producersLast, known := rw.producers[b.ProducerID]
+	lastOfProducer := known && producersLast == b.BaseOffset
+	if kept == 0 && !endsSegment && !lastOfProducer {
 		return nil, nil
 	}
 	horizon = -1 // set no new horizon

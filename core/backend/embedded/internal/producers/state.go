@@ -135,7 +135,8 @@ func (s *State) Expire(now int64) (changed bool, err error) {
 		return seen, err
 	})
 	if s.txns != nil {
-		changed = s.txns.Expire(now, s.expiration()) && s.EverTransactional() || changed
+		expired := s.txns.Expire(now, s.expiration())
+		changed = changed || expired && s.EverTransactional()
 		err = cmp.Or(err, s.txns.stored.sweep(now, s.isOpen, finishedAt))
 	}
 	return changed, err

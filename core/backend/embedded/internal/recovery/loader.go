@@ -84,7 +84,8 @@ func (l *Loader) LoadAll(ctx context.Context) error {
 	} else if err != nil {
 		return l.Dir.Unreadable(err)
 	}
-	if !last.Clean && !last.Restored && !last.InBoot(l.BootID()) {
+	powerMayHaveFailed := !last.Clean && !last.Restored && !last.InBoot(l.BootID())
+	if powerMayHaveFailed {
 		if err := l.reportCommitsBeyondEnds(); err != nil {
 			return l.Dir.Unreadable(err)
 		}

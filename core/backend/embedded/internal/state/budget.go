@@ -154,7 +154,8 @@ func (b *Budget) recountDue(rejected bool) bool {
 		return false
 	}
 	halfway := max(b.counted, b.counted+(b.limit-b.counted)/2)
-	if b.counting || !rejected && used <= halfway || time.Now().Before(b.nextRecount) {
+	needed := rejected || used > halfway
+	if b.counting || !needed || time.Now().Before(b.nextRecount) {
 		return false
 	}
 	b.counting = true

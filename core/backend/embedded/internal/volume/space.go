@@ -145,7 +145,10 @@ func (s *Space) Take(size int64) error {
 	if s.allowance.Add(-size-DiskBlock) >= 0 {
 		return nil
 	}
-	if free := s.Measure(); free < MetadataReserve || free-size < MetadataReserve/2 {
+	free := s.Measure()
+	full := free < MetadataReserve
+	leavesTooLittle := free-size < MetadataReserve/2
+	if full || leavesTooLittle {
 		return s.ErrBelow(MetadataReserve)
 	}
 	s.allowance.Add(-size - DiskBlock)
