@@ -12,13 +12,13 @@ import (
 	"github.com/iggykafka/gateway/internal/scaleout"
 )
 
-// gate responds to the coordinators' APIs on a gateway that is not the controller. It stands
-// before the handlers, because some of them go straight to the backend, which would reach the
-// controller's offsets without the checks of its coordinators.
+// gate refuses the requests of the coordinators' APIs on a gateway that is not the controller. It wraps the handlers
+// and not the coordinators, because some handlers call the backend directly. The backend would forward such a call to
+// the controller, and so reach the committed offsets without the checks of the controller's coordinators.
 //
-// The code is NOT_COORDINATOR also while the coordinators start. FindCoordinator does not name
-// the gateway yet, and clients do not expect COORDINATOR_LOAD_IN_PROGRESS from every API. On a
-// controller whose lease is not confirmed, requests wait for the confirmation.
+// While the coordinators are starting, the error is NOT_COORDINATOR too: FindCoordinator does not name the gateway yet,
+// and clients do not expect COORDINATOR_LOAD_IN_PROGRESS from every API. On a controller whose lease is not confirmed,
+// requests wait for the confirmation.
 type gate struct {
 	roles    scaleout.Roles
 	promoted *atomic.Bool
@@ -44,6 +44,7 @@ func (g gate) await(ctx context.Context, call handler.Call) bool {
 	return g.roles.AwaitCoordinating(ctx)
 }
 
+// gated is a handler behind the gate.
 type gated struct {
 	handler.Handler
 	gate
@@ -58,7 +59,8 @@ func (g *gated) Handle(ctx context.Context, call handler.Call, req kmsg.Request)
 	code := kerr.NotCoordinator.Code
 	switch m := g.roles.Membership(); req.(type) {
 	case *kmsg.ListGroupsRequest, *kmsg.ListTransactionsRequest:
-		// Clients merge the lists of all brokers. An empty one is right only if another has it all.
+		// Clients merge the lists of all brokers. So this gateway may return an empty list without an error, but only
+		// if another gateway is the controller and returns the whole list.
 		code = 0
 		if m.Controller == backend.NoGateway || m.Controller == m.Self {
 			code = kerr.CoordinatorLoadInProgress.Code

@@ -10,10 +10,12 @@ import (
 	"github.com/iggykafka/gateway/internal/scaleout"
 )
 
-// Ledger returns the backend as group coordinators see it. With several active gateways, it
-// returns backend.ErrNotController until the promotion. The backend would send the calls to the
-// controller, so a coordinator that ignores [coordinator.Promotion] could load groups that are
-// outdated by its turn, or expire the offsets of a group whose members it does not know.
+// Ledger returns the backend as group coordinators see it.
+//
+// With several active gateways, its methods return backend.ErrNotController until the promotion. That guards against a
+// coordinator that ignores [coordinator.Promotion], whose calls the backend would forward to the controller. Such a
+// coordinator could load groups that are outdated by the time of its own promotion, or expire the offsets of a group
+// whose members it does not know.
 func Ledger(b backend.Backend) coordinator.Ledger {
 	r, store := scaleout.RolesOf(b), &retainingLedger{Ledger: b, entries: b}
 	if r == nil {

@@ -14,7 +14,8 @@ type promotion struct {
 	onStop func(func(context.Context) error)
 }
 
-// Run orders start and stop, because a promotion can come while the gateway stops.
+// Run calls start at the promotion. When the gateway stops, it calls stop if start has been called. A promotion can
+// come while the gateway stops, so the two never overlap: the shutdown cancels a running start and waits for it.
 func (p promotion) Run(start, stop func(context.Context) error) {
 	var (
 		mu      sync.Mutex
@@ -44,7 +45,7 @@ func (p promotion) Run(start, stop func(context.Context) error) {
 	})
 }
 
-// promoted returns a flag that is set before all callbacks that are registered later run.
+// promoted returns a flag that is set at the promotion. Callbacks that are registered after this call see it set.
 func promoted(r scaleout.Roles) *atomic.Bool {
 	var flag atomic.Bool
 	r.OnPromotion(func(context.Context) error {

@@ -22,8 +22,8 @@ const retentionStart = "start"
 type retainingLedger struct {
 	coordinator.Ledger
 	entries backend.Entries
-	// loaded is when the groups were loaded, in ms. It is stored only with the first check, so that
-	// groups also load from a store that cannot write.
+	// loaded is when the groups were loaded, in ms since the epoch. If no time of a switch is stored, this is that
+	// time. ExpireOffsets stores it, and not EachGroup, so that groups also load from a store that cannot write.
 	loaded atomic.Int64
 }
 

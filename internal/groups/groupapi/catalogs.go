@@ -12,9 +12,9 @@ import (
 
 // This file gives the heartbeat handlers the list of topics that groups are assigned.
 
-// A catalog is reused for reusePeriod for every topicsPerPeriod topics in it, up to
-// maxReuse. Reading it thus takes a small share of the time with any number of topics,
-// and a small catalog is always up to date.
+// Reading a catalog takes longer the more topics there are, so a larger one is reused for longer: for reusePeriod per
+// topicsPerPeriod topics, up to maxReuse. A catalog of 3,200 topics is reused for 100 ms, and one of fewer than 32 is
+// always read again.
 const (
 	topicsPerPeriod = 32
 	reusePeriod     = time.Millisecond

@@ -12,8 +12,9 @@ import (
 	"github.com/iggykafka/gateway/internal/util/lists"
 )
 
-// Split returns each group once: as an ID to describe, or as the entry that refuse builds. As in
-// Kafka, those entries come first in a response. supported is false without a coordinator.
+// Split divides the distinct groups of a describe request into those to describe and those to refuse. refuse builds the
+// response entry of a refused group. As in Kafka, those entries come first in a response. supported is false if no
+// coordinator serves the type of group.
 func Split[Entry any](
 	ctx context.Context, call handler.Call, groups []string, supported bool, refuse func(id string, code *kerr.Error, message *string) Entry,
 ) (ids []string, refused []Entry) {

@@ -97,8 +97,8 @@ func invalidValue(name, value, why string) error {
 	return invalid(fmt.Sprintf("Invalid value %s for configuration %s: %s", value, name, why))
 }
 
-// limits are the valid values of a number. Kafka has one message for a value below floor,
-// and another for one outside the range that the broker allows.
+// limits says that a number is valid from low to high. floor selects the error message: Kafka has one for a value below
+// floor, which no broker allows, and another for a value outside the range of this broker.
 type limits struct{ floor, low, high int64 }
 
 func (l limits) parse(name, text string) (int64, error) {

@@ -67,6 +67,8 @@ var isoDuration = regexp.MustCompile(`(?i)^([-+]?)P(?:([-+]?\d+)D)?(T(?:([-+]?\d
 // parseISODuration reads an ISO 8601 duration that is not negative. One beyond the range of
 // time.Duration is cut to that range.
 func parseISODuration(text string) (time.Duration, bool) {
+	// The submatches are the sign (1), the days (2), the whole part from "T" on (3), and its hours (4), minutes (5) and
+	// seconds (6). A bare "T" is invalid, and so is a duration without any part.
 	m := isoDuration.FindStringSubmatch(text)
 	if m == nil || len(m[3]) == 1 || m[2]+m[3] == "" {
 		return 0, false

@@ -21,6 +21,7 @@ const (
 
 var allTimeouts = []Timeouts{ConsumerTimeouts, ShareTimeouts, StreamsTimeouts}
 
+// timeoutLimits returns Kafka's ranges in ms, widened to include the gateway's defaults.
 func timeoutLimits(cfg coordinator.Config) (session, heartbeat limits) {
 	s, h := cfg.ConsumerSessionTimeout.Milliseconds(), cfg.ConsumerHeartbeatInterval.Milliseconds()
 	return limits{1, min(s, 45_000), max(s, 60_000)}, limits{1, min(h, 5000), max(h, 15_000)}

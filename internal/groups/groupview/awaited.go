@@ -12,15 +12,15 @@ import (
 
 // This file lets a client learn which members a rebalance waits for, and for how long.
 //
-// A request of ConsumerGroupDescribe asks with a tagged field, which Kafka and earlier releases ignore.
-// Each group of the response then has the same field, whatever its type, so that one request serves
-// all protocols and the responses of DescribeGroups stay as they are.
+// The client adds a tagged field to a ConsumerGroupDescribe request. Kafka and earlier releases of the gateway ignore
+// the field. This gateway adds a field with the same tag to each group of the response, whatever the group's type. One
+// request thus serves all group protocols, and the responses of DescribeGroups stay as they are.
 
 // awaitedTag is the tagged field. Kafka numbers its own from 0.
 const awaitedTag = 20000
 
-// Awaited has the time for which a rebalance still waits, by member ID. These are no points in time,
-// because the client's clock may differ.
+// Awaited says for how much longer a rebalance waits for each member, by member ID. It holds durations and not
+// deadlines, because the client's clock may differ from the gateway's.
 type Awaited map[string]time.Duration
 
 // AwaitedOf returns the members of a group, or none if the coordinator does not report them. groups is a

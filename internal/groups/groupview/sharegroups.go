@@ -14,8 +14,8 @@ import (
 // does not know them, as Empty. The memory coordinator forgets a group with its last
 // member, but Kafka's tools reset or delete only a share group that they can find.
 
-// List is [coordinator.Lister.List] with those groups. partitions may be nil. With an
-// error, the result has the coordinator's groups alone.
+// List is [coordinator.Lister.List], and adds the share groups that only have stored state. partitions may be nil. With
+// an error, the result has the coordinator's groups alone.
 func List(ctx context.Context, groups coordinator.Lister, partitions coordinator.SharePartitions, f coordinator.Filter) ([]coordinator.Listing, error) {
 	found := groups.List(ctx, f)
 	if partitions == nil || !f.Accepts(coordinator.TypeShare, coordinator.Empty) {
@@ -25,6 +25,7 @@ func List(ctx context.Context, groups coordinator.Lister, partitions coordinator
 	if err != nil || len(stored) == 0 {
 		return found, err
 	}
+	// A group that the filter hides is still known to the coordinator, and must not be added as Empty.
 	known := found
 	if len(f.States)+len(f.Types) > 0 {
 		known = groups.List(ctx, coordinator.Filter{})
@@ -35,13 +36,13 @@ func List(ctx context.Context, groups coordinator.Lister, partitions coordinator
 			found = append(found, coordinator.Listing{Group: id, ProtocolType: coordinator.TypeShare, State: coordinator.Empty, Type: coordinator.TypeShare})
 		}
 	}
-	// A group may have ended between the two lists.
+	// A group that has ended between the two calls of List may now be in found twice. The coordinator's entry stays.
 	slices.SortStableFunc(found, func(a, b coordinator.Listing) int { return strings.Compare(a.Group, b.Group) })
 	return slices.CompactFunc(found, func(a, b coordinator.Listing) bool { return a.Group == b.Group }), nil
 }
 
-// DescribeShareGroups is [coordinator.ShareGroups.DescribeShareGroups] with those groups. partitions
-// may be nil.
+// DescribeShareGroups is [coordinator.ShareGroups.DescribeShareGroups], and describes a group that only has stored
+// state as Empty. partitions may be nil.
 func DescribeShareGroups(
 	ctx context.Context, groups coordinator.ShareGroups, partitions coordinator.SharePartitions, ids []string, b coordinator.Budget,
 ) ([]coordinator.ShareDescription, error) {

@@ -6,8 +6,8 @@ import (
 	"github.com/iggykafka/gateway/core/backend"
 )
 
-// Unwrap lets backend.As find the capabilities of the inner backend. Those that take a
-// partition come first, in a form that knows the view.
+// Unwrap lets backend.As find the capabilities of the inner backend. The inner backend does not know the view's
+// partition, so the capabilities that take a partition are wrapped, and those wrappers come first in the list.
 func (v *View) Unwrap() []backend.Backend { return v.capabilities }
 
 // Concurrency implements backend.Concurrent.

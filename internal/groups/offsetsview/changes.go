@@ -40,8 +40,9 @@ func (v *View) CommitOffsets(ctx context.Context, group string, commits []backen
 	return err
 }
 
-// committed returns the records for a commit. It reads them back, so that the last record of
-// a key has the stored value even if commits race or are stored only in part.
+// committed returns the records for a commit. It reads the offsets back from the backend, so that the last record of a
+// key has the stored value even if commits race or are stored only in part. If the commit has failed, only the offsets
+// that were stored nevertheless get a record.
 func (v *View) committed(ctx context.Context, s *scanner, group string, commits []backend.Commit, failed bool) ([]entry, error) {
 	partitions := make([]backend.Partition, len(commits))
 	wanted := make(map[backend.Partition]int64, len(commits))
@@ -59,6 +60,8 @@ func (v *View) committed(ctx context.Context, s *scanner, group string, commits 
 		}
 		delete(wanted, e.partition)
 	}
+	// wanted now has the partitions without a stored offset. Committing a negative offset deletes the stored one, so
+	// each such commit gets a tombstone.
 	for _, p := range partitions {
 		if offset, missing := wanted[p]; !missing || offset >= 0 {
 			continue
@@ -80,8 +83,8 @@ func (v *View) tombstone(e entry) entry {
 	return e
 }
 
-// publish appends the records that read returns. Reads of one group do not overlap, so their
-// records are in the order of the stored values.
+// publish appends the records that read returns to the log, or resets the log if read fails. For one group, only one
+// call runs at a time, so the group's records appear in the order in which their values were stored.
 func (v *View) publish(ctx context.Context, session uint64, group string, read func(context.Context, *scanner) ([]entry, error)) {
 	// The change is stored even if its client has disconnected.
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), publishTimeout)
@@ -146,7 +149,7 @@ func (v *View) DeleteTopic(ctx context.Context, id uuid.UUID) error {
 	return v.Backend.DeleteTopic(ctx, id)
 }
 
-// candidates lists the offsets that an operation may remove, by group. ok is false if it cannot.
+// candidates lists the offsets that an operation may remove, by group. ok is false if they cannot all be listed.
 type candidates func() (groups [][]entry, ok bool)
 
 func (v *View) ofGroup(ctx context.Context, group string) candidates {
@@ -191,6 +194,7 @@ func (v *View) trackRemovals(ctx context.Context, list candidates) (finish func(
 		groups, ok = list()
 	}
 	return func() {
+		// If the list is incomplete, or a new session has begun during the operation, the log cannot know what is gone.
 		if current := v.log.following(); !ok || current != session && current != 0 {
 			v.log.reset()
 			return

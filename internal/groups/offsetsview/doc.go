@@ -11,8 +11,13 @@
 // reader that keeps up skips the gaps and sees each change once. A reader that falls
 // behind finds the snapshot in front of it, so it still ends with the current state.
 //
-// The log exists only while it has readers. Without them, a commit costs two atomic loads.
-// Whenever the log may have missed a change, it is reset: a new snapshot starts at its end.
+// The log exists only while it has readers. Without them, a commit costs two atomic loads. A period in which the log
+// sees every change is called a session. Whenever the log may have missed a change, it is reset: the session ends, and
+// the next read finds a new snapshot at the log's old end.
+//
+// To index the snapshot is to read all committed offsets and divide them into pages, which tells how many offsets of
+// the log the snapshot takes. The log's generation is a counter that rises whenever the snapshot moves, and so needs a
+// new index.
 //
 // # Records
 //

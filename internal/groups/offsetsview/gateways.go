@@ -13,7 +13,8 @@ import (
 // remoteChanges is a backend whose offsets can change without a call to this view.
 type remoteChanges interface{ OnRemoteOffsetChange(changed func()) }
 
-// joinGateways returns the overrides that name the view's leader.
+// joinGateways prepares the view for several active gateways. It returns the capabilities that replace those of the
+// inner backend, so that they name the controller as the leader of the view's partition.
 func (v *View) joinGateways() (overrides []backend.Backend) {
 	var ok bool
 	if v.gateways, ok = backend.As[backend.Gateways](v.Backend); !ok {
@@ -30,9 +31,11 @@ func (v *View) joinGateways() (overrides []backend.Backend) {
 	return overrides
 }
 
-// checkLeadership returns an error unless this gateway serves the view's partition. The view is in
-// memory, so it would not show the commits of a successor. The backend rules those out before it
-// returns any offsets, and may wait for its lease to do so.
+// checkLeadership returns an error unless this gateway serves the view's partition.
+//
+// The view is in memory. If another gateway has taken over unnoticed, the view lacks that gateway's commits. The
+// backend rules out such a takeover before it returns any offsets, and may wait for its lease to do so. So a call of
+// FetchOffsets serves as the check, and its result is not used.
 func (v *View) checkLeadership(ctx context.Context) (err error) {
 	if !topology.IsController(v.gateways) {
 		return backend.ErrNotLeader

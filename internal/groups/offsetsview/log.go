@@ -55,10 +55,13 @@ type log struct {
 	// generation changes whenever the snapshot moves.
 	generation uint64
 	snapshot   *snapshot // nil until it has been indexed in this generation
-	// counted is false until the session's first index has set the size of the first gap.
+	// counted is false until the session's first snapshot has been indexed. Until then, the size of the first gap is
+	// unknown, and so are the offsets of all segments.
 	counted bool
-	// keyBound is at least the number of offsets that existed when the last segment began.
-	// recountAt is the value at which a new index is worth its cost, to keep the gaps small.
+	// keyBound is an upper bound of the number of committed offsets that existed when the last segment began. It
+	// becomes the size of the next gap, into which a snapshot must fit. It overestimates, because a key counts once for
+	// each segment that has it, and only a new index lowers it again. Once it exceeds recountAt, a new index is worth
+	// its cost, to keep the gaps small.
 	keyBound, recountAt int64
 }
 
@@ -197,7 +200,8 @@ func (l *log) withoutBuffered(entries []entry) []entry {
 	})
 }
 
-// install publishes a snapshot, unless the log has moved since its index was begun.
+// install publishes a snapshot whose indexing began in the given generation, unless the snapshot has moved since. If
+// the snapshot does not fit into the first gap, it resets the log.
 func (l *log) install(generation uint64, s *snapshot) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -193,7 +193,8 @@ func (v *View) find(ctx context.Context, p backend.Partition, visit func(*backen
 	return found, err
 }
 
-// Watch implements backend.Logs.
+// Watch implements backend.Logs. If the view's partition is among ps, it merges the wake-ups of the view's log with
+// those of the inner backend.
 func (v *View) Watch(ps []backend.Partition) (<-chan struct{}, func()) {
 	if !slices.Contains(ps, partition) {
 		return v.Backend.Watch(ps)

@@ -19,10 +19,12 @@ const maxGroupListMemory = 8 << 20
 
 // snapshot is a sparse index of the committed offsets. It is immutable.
 //
-// A page is a range of keys. Its records are those offsets in the range that have no record
-// in a segment. That set only shrinks, because every change is appended to a segment. The
-// records take the last offsets of the page, so none of them ever moves to a lower offset,
-// where a reader in the middle of the page would miss it.
+// A page is a range of keys, for which the index reserves a range of the log's offsets. The page's records are read
+// from the backend at each fetch: they are the commits in its range of keys that have no record in a segment. That set
+// only shrinks, because every change is appended to a segment.
+//
+// The records take the last of the reserved offsets. If a page reserves 10 to 13 and has three records left, they are
+// at 11 to 13. So a record never moves to a lower offset, where a reader in the middle of the page would miss it.
 type snapshot struct {
 	pages   []page
 	records int64
@@ -32,8 +34,9 @@ type snapshot struct {
 type page struct {
 	from  key
 	first int64 // relative to the start of the log
-	span  int
-	size  int // an upper bound, in bytes
+	// span is the number of offsets that are reserved for the page.
+	span int
+	size int // an upper bound, in bytes
 }
 
 // pageAt returns the index of the first page that ends after a relative offset.

@@ -29,7 +29,8 @@ var (
 	topic     = backend.Topic{
 		Name: topicname.ConsumerOffsets, ID: topicID, Partitions: 1, Internal: true,
 		Overrides: map[string]string{"cleanup.policy": "compact", "compression.type": "producer"},
-		// No rule applies, so that every write is refused for the same reason.
+		// This config lets every record pass the topic's own checks, so that every write is refused for the same
+		// reason.
 		Config: topicconfig.Config{
 			RetentionMs: -1, RetentionBytes: -1, MaxMessageBytes: math.MaxInt32, MaxDecompressedBytes: math.MaxInt32, LogAppendTime: true,
 		},
@@ -77,7 +78,8 @@ func Stored(b backend.Backend) backend.Backend {
 	return b
 }
 
-// Start looks at what the opened backend holds. It ignores errors: later requests find the same.
+// Start lists the topic if the backend already has committed offsets, and warns of stored topics with reserved names.
+// It ignores errors, because later requests do the same.
 func (v *View) Start(ctx context.Context) {
 	if !v.listed.Load() {
 		groups, _ := v.Backend.OffsetGroups(ctx)
@@ -117,8 +119,9 @@ func (v *View) TopicByID(ctx context.Context, id uuid.UUID) (backend.Topic, erro
 	if id != topicID {
 		return v.Backend.TopicByID(ctx, id)
 	}
-	// ACLs go by name, so those of a stored topic would also apply to the view. Looking up a
-	// missing topic can be slow, so that is done only if one has been seen.
+	// A stored topic with the view's name hides the view, because ACLs go by name, and those of the stored topic would
+	// also apply to the view. Looking up a missing topic can be slow, so the lookup is made only if such a topic has
+	// been seen before.
 	if _, seen := v.warned.Load(topic.Name); seen {
 		if _, err := v.Backend.Topic(ctx, topic.Name); !errors.Is(err, backend.ErrUnknownTopic) {
 			return backend.Topic{}, cmp.Or(err, backend.ErrUnknownTopic)

@@ -10,8 +10,11 @@ import (
 	"github.com/iggykafka/gateway/internal/plugins/replacement"
 )
 
-// bypassed lists the code around or in place of Fetch that has not opted in to share groups. It
-// may have been written to hide records, when Fetch was the only way to read them.
+// bypassed returns the reasons for which share groups must stay off, if any.
+//
+// A plugin that wraps or replaces the Fetch handler may have been written to hide records, at a time when Fetch was the
+// only way to read them. ShareFetch would bypass it. So each such piece of code is a reason, unless it has declared
+// that it allows share groups.
 func bypassed(builtinFetch handler.Handler, replacements *replacement.Set, middleware int, links []chain.Link[handler.Handler]) (reasons []string) {
 	if builtinFetch == nil {
 		reasons = append(reasons, "the gateway's own Fetch handler is left out")

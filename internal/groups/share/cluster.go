@@ -13,8 +13,9 @@ import (
 	"github.com/iggykafka/gateway/internal/scaleout/topology"
 )
 
-// cluster is the directory of one of several active gateways. The store says which share
-// partitions exist. Only their leaders read and change them, so no later write undoes a change.
+// cluster implements [directory] for one of several active gateways, each of which has only the share partitions that
+// it leads in memory. To learn which share partitions exist, cluster reads an index of the store. To read or change
+// one, it calls the partition's leader. If it wrote the entry itself, the leader's next save would undo the change.
 type cluster struct {
 	store   Store
 	roles   scaleout.Roles
@@ -22,7 +23,8 @@ type cluster struct {
 	leaders leaders
 }
 
-// stored returns an index that has what any gateway had stored at the time of the call.
+// stored waits until this gateway has all entries that any gateway had stored at the time of the call, and then returns
+// the index from get, which is indexer.recent or indexer.current.
 func (c *cluster) stored(ctx context.Context, get func(context.Context) (*index, error)) (*index, error) {
 	if err := c.roles.Sync(ctx); err != nil {
 		return nil, err
@@ -100,7 +102,8 @@ func (c *cluster) delete(ctx context.Context, group string, matches func(uuid.UU
 		} else if err != nil {
 			return false, err
 		}
-		// This includes partitions whose first write a leader is still retrying.
+		// Reset all partitions of the topic, and not only the indexed ones: a leader may still be retrying the first
+		// write of an entry. A deleted topic has no partitions here, and its entries are deleted directly.
 		for index := range topic.Partitions {
 			r.Starts[backend.Partition{Topic: id, Index: index}] = -1
 		}

@@ -17,8 +17,8 @@ import (
 const (
 	// originalTimeout is how long a dead letter waits for a record that cannot be read.
 	originalTimeout = 30 * time.Second
-	// maxLetterWrites limits the concurrent writes of dead letters, for the sake of memory. One that
-	// takes longer than slowLetterWrite no longer counts, so that it cannot hold up the others.
+	// maxLetterWrites limits the concurrent writes of dead letters, to bound their memory. A write that takes longer
+	// than slowLetterWrite gives its permit back, so that it cannot hold up the other partitions.
 	maxLetterWrites, slowLetterWrite = 16, 250 * time.Millisecond
 )
 

@@ -10,9 +10,9 @@ import (
 	"github.com/iggykafka/gateway/internal/groups/share/window"
 )
 
-// Delivery follows the records of one ShareFetch request through the middleware around its
-// handler, so that none stays locked for a member that was not sent it. It is used by one
-// goroutine at a time.
+// Delivery tracks the records that one ShareFetch request has acquired. Middleware around the handler may remove
+// records from the response, or the response may not be sent at all. Those records must not stay locked for the member,
+// so [Service.Finish] or [Service.Abandon] releases them. A Delivery is used by one goroutine at a time.
 type Delivery struct {
 	conn      context.Context
 	member    Member
@@ -60,8 +60,8 @@ func (s *Service) Abandon(d *Delivery) {
 	}
 }
 
-// Finish releases the acquired records that the response does not list. Unless they were postponed,
-// they were withheld, which counts as a delivery.
+// Finish releases the acquired records that the response does not list. For a postponed record, the delivery does not
+// count. Any other record was withheld from the member, as by a record filter, and its delivery counts.
 func (s *Service) Finish(d *Delivery, sent map[backend.Partition][]window.Range) {
 	s.keepTurn(d, sent)
 	for _, f := range d.fetched {
@@ -83,7 +83,9 @@ func (s *Service) Finish(d *Delivery, sent map[backend.Partition][]window.Range)
 	}
 }
 
-// keepTurn keeps a partition from losing its turn if all its records were postponed for those of earlier ones.
+// keepTurn corrects where the member's next fetch begins (see turn.go). The fetch has counted a partition as served if
+// it acquired records there. If they were all postponed, while an earlier partition's records were sent, the partition
+// has not had its turn after all.
 func (s *Service) keepTurn(d *Delivery, sent map[backend.Partition][]window.Range) {
 	if len(d.postponed) == 0 || len(d.fetched) == 0 {
 		return
@@ -101,6 +103,7 @@ func (s *Service) keepTurn(d *Delivery, sent map[backend.Partition][]window.Rang
 	s.Sessions.setTurn(d.member, nextTurn(results))
 }
 
+// undo releases records that a member has acquired but was not sent. The delivery does not count.
 func (s *Service) undo(m Member, id backend.Partition, acquired []window.Delivered) {
 	if p := s.partitions.get(key{m.Group, id}); p != nil && len(acquired) > 0 {
 		p.change(func(w *window.Window) bool {

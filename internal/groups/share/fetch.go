@@ -13,7 +13,8 @@ import (
 	"github.com/iggykafka/gateway/internal/util/iolock"
 )
 
-// locksAtStateLimit is how many records a partition delivers at a time beyond maxStoredBytes.
+// locksAtStateLimit is how many records a partition delivers at a time while the stored state of all share groups
+// exceeds maxStoredBytes.
 const locksAtStateLimit = 16
 
 // FetchRequest asks for records of any of some partitions.
@@ -87,16 +88,17 @@ type fetch struct {
 	// elements of partitions and results, and the rest.
 	mu                     iolock.Mutex
 	bytesLeft, recordsLeft int64
-	// The reads in flight expect to use this part of them.
+	// The reads in flight expect to use this much of bytesLeft and recordsLeft.
 	bytesClaimed, recordsClaimed int64
-	// short is set once a read lacks memory, which it can wait for only when it is alone.
+	// short is set once a read lacks memory. A read may wait for memory only when no other read of the fetch is in
+	// flight, so further reads are postponed.
 	short bool
 	// borrowed is set once the fetch holds memory, which it must not keep during a long wait.
 	borrowed bool
 	// progressed is set once it has acquired records, or passed offsets that have none.
 	progressed bool
-	// outdated is set once it meets records that only a later fetch may acquire. It then stops waiting, so that
-	// its member can send that fetch.
+	// outdated is set once the fetch meets records that only a later fetch may acquire (see window/departure.go). It
+	// then stops waiting, so that its member can send that later fetch.
 	outdated bool
 }
 
@@ -121,6 +123,7 @@ func (f *fetch) trim(ctx context.Context) {
 	}
 }
 
+// run makes attempts until the response is due. Between them, it sleeps until a partition may have records.
 func (f *fetch) run(ctx context.Context, call handler.Call) error {
 	if f.recordsLeft <= 0 {
 		return nil
@@ -146,7 +149,7 @@ func (f *fetch) run(ctx context.Context, call handler.Call) error {
 	}
 }
 
-// visit is the result of acquire for a partition.
+// visit is one call of acquire for the partition at index, with its results needed and err.
 type visit struct {
 	index, needed int
 	err           error
@@ -155,8 +158,9 @@ type visit struct {
 // errPostponed means that a partition has to wait for the reads in flight.
 var errPostponed = errors.New("other partitions may fill the response")
 
-// attempt visits the partitions once, and reports whether the response is due. Like Fetch, it
-// reads them at once where the backend has to wait, and then the rest in order.
+// attempt visits the partitions once, and reports whether the response is due. last says that the fetch may not wait
+// any longer. As the Fetch handler does, it first reads the partitions concurrently if the backend has to wait for
+// them. It then finishes, one at a time, the reads that were postponed or lacked memory.
 func (f *fetch) attempt(ctx context.Context, last bool) (finished bool, err error) {
 	last = f.failMoved() || last
 	if stopping(f.drain) {
@@ -217,7 +221,8 @@ func (f *fetch) failMoved() (moved bool) {
 	return moved
 }
 
-// hasMinBytes also reports true after an error, which acquire then meets again.
+// hasMinBytes reports whether the partitions together have MinBytes to deliver. It also reports true after an error, so
+// that acquire runs, meets the error again and handles it.
 func (f *fetch) hasMinBytes(ctx context.Context) bool {
 	missing := min(f.req.MinBytes, f.req.MaxBytes)
 	for _, p := range f.partitions {
@@ -241,6 +246,8 @@ func (f *fetch) claim() *window.Claim {
 	}
 }
 
+// next expires a partition's locks, and returns [window.Window.Next]. While the stored state exceeds its limit, it
+// first lowers the limits of the claim.
 func (f *fetch) next(p *partition, c *window.Claim) (offset int64, ok bool) {
 	f.service.change(p, func(w *window.Window) bool {
 		expired := w.Expire(c.Config, c.Now)

@@ -12,9 +12,9 @@ import (
 	"github.com/iggykafka/gateway/internal/util/iolock"
 )
 
-// handover brings share partitions into memory when this gateway gains their log partition, and
-// takes them out when it loses it. They travel through the store: a gateway that sees itself as
-// the leader also sees all that former leaders have stored.
+// handover loads the share partitions of a topic's partition when this gateway becomes its leader, and drops them when
+// the gateway stops leading it. The state moves between gateways through the store: a gateway that sees itself as the
+// leader also sees all that former leaders have stored.
 type handover struct {
 	store      backend.Entries
 	leadership *leadership
@@ -43,7 +43,8 @@ func (h *handover) load(ctx context.Context, ids []backend.Partition) error {
 	if len(gained) == 0 {
 		return nil
 	}
-	// What is held from an earlier epoch may be outdated. Its writes must be over before the read.
+	// This gateway may still hold state from an earlier leader epoch, which may be outdated. Drop it, and wait until
+	// its writes have finished before reading the store.
 	h.drop(slices.Collect(maps.Keys(gained)), func() {})
 	if err := h.saver.settle(ctx); err != nil {
 		return err
@@ -101,8 +102,8 @@ func (h *handover) discard(outdated func(backend.Partition) bool) {
 	h.drop(slices.DeleteFunc(h.leadership.partitions(), func(id backend.Partition) bool { return !outdated(id) }), func() {})
 }
 
-// drop ends the tenures of some partitions. If there are any, it calls last when their state can
-// no longer change, but can still be stored.
+// drop ends the tenures of some partitions, and removes their share partitions from memory. If any of them was held, it
+// calls last at the point where their state can no longer change, but can still be stored.
 func (h *handover) drop(ids []backend.Partition, last func()) {
 	stopped := h.leadership.stopServing(ids)
 	if len(stopped) == 0 {

@@ -21,7 +21,7 @@ const (
 
 // index lists the share partitions that all gateways have stored. It is immutable.
 type index struct {
-	// sizes has the stored size of each.
+	// sizes has the stored size of each share partition.
 	sizes  map[key]int
 	groups map[string]map[uuid.UUID]indexedTopic
 }

@@ -8,8 +8,8 @@ import (
 	"github.com/iggykafka/gateway/core/backend"
 )
 
-// leadership knows the log partitions whose share state this gateway holds in memory, and
-// whether it may serve and store that state. The only active gateway always may.
+// leadership tracks the partitions whose share state this gateway holds in memory, and decides whether the gateway may
+// serve and store that state. If this gateway is the only active one, it always may.
 type leadership struct {
 	gateways backend.Gateways // nil if this gateway is the only one
 
@@ -59,9 +59,11 @@ func (l *leadership) awaitsLoad(id backend.Partition) bool {
 	return leads
 }
 
-// whileStorable runs use, during which no tenure begins or ends, if no other gateway can have
-// changed a partition's state since it was loaded. Unlike serves, that is still true while the
-// partition is being released. use must not block or use l.
+// whileStorable runs use if this gateway may store a partition's state, and reports whether it did. The gateway may do
+// so if no other gateway can have changed the state since it was loaded: the leader epoch is the same, and no other
+// gateway leads. Unlike serves, that still holds while the partition is being released.
+//
+// No tenure begins or ends while use runs. use must not block or call the methods of l.
 func (l *leadership) whileStorable(id backend.Partition, use func()) (storable bool) {
 	l.mu.RLock()
 	defer l.mu.RUnlock()
@@ -79,8 +81,8 @@ func (l *leadership) whileStorable(id backend.Partition, use func()) (storable b
 // outdated reports whether the state that is held of a partition must not be stored any more.
 func (l *leadership) outdated(id backend.Partition) bool { return !l.whileStorable(id, func() {}) }
 
-// whileServing runs change, during which no tenure begins or ends, or returns backend.ErrNotLeader
-// unless all the partitions are served. change must not block or use l.
+// whileServing runs change if this gateway serves all the partitions, and otherwise returns backend.ErrNotLeader. No
+// tenure begins or ends while change runs. change must not block or call the methods of l.
 func (l *leadership) whileServing(ids []backend.Partition, change func()) error {
 	l.mu.RLock()
 	defer l.mu.RUnlock()
@@ -97,7 +99,7 @@ func (l *leadership) begin(id backend.Partition, epoch int32) {
 	l.held[id] = tenure{epoch: epoch}
 }
 
-// stopServing returns the set of those partitions that are held.
+// stopServing marks the tenures of some partitions as ending, and returns the partitions that had a tenure.
 func (l *leadership) stopServing(ids []backend.Partition) map[backend.Partition]bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -41,8 +41,9 @@ type letterWriter struct {
 	log     *zap.Logger
 }
 
-// write appends one batch with the first of some dead letters, and returns the last offset in it.
-// If they are overdue and the originals cannot be read, it writes the first range without them.
+// write appends one batch with as many of the dead letters as fit, and returns the offset of the last original that the
+// batch covers. If the originals cannot be read, it fails, unless the letters are overdue. It then writes the first
+// range of letters without the contents of their originals.
 func (w letterWriter) write(ctx context.Context, k key, cfg Config, letters []window.DeadLetter, overdue bool) (last int64, err error) {
 	source, target, err := w.topics(ctx, k, cfg.DeadLetterTopic)
 	if err != nil {
@@ -185,8 +186,8 @@ func (b *letterBatch) readOriginals(ctx context.Context, logs backend.Logs, lett
 	return ctx.Err()
 }
 
-// ownHeaders copies a record's headers. It leaves out those that the record has as a dead letter
-// itself, so that a letter names exactly one original.
+// ownHeaders copies a record's headers. If the record is itself a dead letter, its dead-letter headers are left out, so
+// that the new letter names exactly one original.
 func ownHeaders(all record.Headers) (own record.Headers) {
 	for all.Next() {
 		if !bytes.HasPrefix(all.Name, []byte(DeadLetterHeader)) {

@@ -12,7 +12,8 @@ import (
 	"github.com/iggykafka/gateway/internal/groups/share/window"
 )
 
-// local is the directory of the share partitions in this gateway's memory.
+// local implements [directory] on the share partitions in this gateway's memory. Among several active gateways, it
+// serves the calls that reach this gateway as a leader.
 type local struct{ *Service }
 
 func (l *local) groups(context.Context) ([]string, error) { return l.partitions.groupNames(), nil }
@@ -79,6 +80,7 @@ func (l *local) reset(ctx context.Context, r resetRequest) error {
 	return commit.Wait(ctx)
 }
 
+// restart gives a share partition an empty window at start, or removes the share partition if start is negative.
 func (l *local) restart(k key, topicSize int32, start int64) {
 	if start < 0 {
 		l.partitions.remove(k)

@@ -84,7 +84,8 @@ type storedBatch struct {
 	bytes []byte
 }
 
-// describe splits what Read has returned from an offset on, up to the last stable offset.
+// describe splits the data of a read that began at the offset from into batches, and finds the offsets in each that
+// have a record to deliver. It stops at the last stable offset.
 func describe(ctx context.Context, data []byte, from int64, visible backend.Stable, memory handler.ElasticMemory) ([]storedBatch, error) {
 	var (
 		batches []storedBatch
@@ -165,15 +166,16 @@ type sizeEstimate struct{ perOffset, largestBatch int64 }
 
 const minRead = 4 << 10
 
-// bytes returns how much to read for some records, and a buffer size that also fits a batch above
-// that. To read more would make a backend that builds its batches lock them all for one member.
+// bytes returns how many bytes to read for a number of records, and a buffer size that also fits a single larger batch.
+// The read should not be much larger than needed. A member acquires whole batches, so if the backend merges all records
+// of a read into a batch, one member would lock them all.
 func (e sizeEstimate) bytes(records int64) (read, buffer int64) {
 	read = max(records*e.perOffset, minRead)
 	read += read / 8
 	return read, max(read, e.largestBatch+e.largestBatch/8)
 }
 
-// observe reports whether the batches are the first that it has seen.
+// observe updates the estimate from the batches of a read. It reports whether this is the first estimate.
 func (e *sizeEstimate) observe(batches []storedBatch) (first bool) {
 	var bytes, offsets, largest int64
 	for _, b := range batches {

@@ -11,8 +11,8 @@ import (
 	"github.com/iggykafka/gateway/core/backend"
 )
 
-// directory reaches all share partitions of a deployment. It is *local for the only active
-// gateway, and otherwise *cluster.
+// directory reads and changes the share partitions of the whole deployment, for the requests about offsets. It is a
+// *local if this gateway is the only active one, and otherwise a *cluster.
 type directory interface {
 	groups(ctx context.Context) ([]string, error)
 	partitionsOf(ctx context.Context, group string) ([]backend.Partition, error)

@@ -10,8 +10,8 @@ import (
 	"github.com/iggykafka/gateway/internal/groups/share/window"
 )
 
-// open returns a group's share partitions, and creates those that it reads for the first time. It
-// sets the error of each result for which it returns nil.
+// open returns the group's share partition for each result. It creates those that the group reads for the first time,
+// and waits until they are stored. If a partition fails, open returns nil in its place and sets the result's error.
 func (s *Service) open(ctx context.Context, group string, cfg Config, ids []backend.Partition, results []Fetched) []*partition {
 	loadErr := s.handover.load(ctx, ids)
 	opened := make([]*partition, len(results))
@@ -49,7 +49,8 @@ func (s *Service) open(ctx context.Context, group string, cfg Config, ids []back
 	return opened
 }
 
-// explain replaces the error of find with that of the preceding load, if that is its cause.
+// explain chooses the error to report for a partition. If find has failed because this gateway leads the partition but
+// could not load it, the error of the load is the real cause.
 func (s *Service) explain(id backend.Partition, findErr, loadErr error) error {
 	if findErr != nil && loadErr != nil && s.leadership.awaitsLoad(id) {
 		return loadErr
@@ -57,7 +58,8 @@ func (s *Service) explain(id backend.Partition, findErr, loadErr error) error {
 	return findErr
 }
 
-// create adds a share partition. sizes caches partition.topicSize.
+// create adds a share partition. growth is how many bytes it adds to the stored state, together with those that the
+// same request has created before it. sizes caches partition.topicSize by topic.
 func (s *Service) create(ctx context.Context, k key, cfg Config, growth int, sizes map[uuid.UUID]int32) (*partition, error) {
 	if !s.saver.fits(growth) {
 		return nil, ErrStateLimit
@@ -85,8 +87,8 @@ func (s *Service) create(ctx context.Context, k key, cfg Config, growth int, siz
 	return p, err
 }
 
-// follow adapts a share partition to records that its log has lost at either end, and returns the
-// part of the log that the group may read.
+// follow adapts a share partition to the records that its log has lost: at the end, by a truncation in a new leader
+// epoch, and at the start, as by retention. It returns the part of the log that the group may read.
 func (s *Service) follow(ctx context.Context, p *partition, cfg Config) (backend.Stable, error) {
 	if known, current := p.epoch(), s.log.leaderEpoch(p.Partition); known != current && s.log.epochs != nil {
 		diverged, err := s.log.epochs.EpochEnd(ctx, p.Partition, known)

@@ -41,7 +41,7 @@ func parseKey(name string) (k key, ok bool) {
 	return key{group, backend.Partition{Topic: id, Index: int32(n)}}, ok && badTopic == nil && badIndex == nil // #nosec G115 -- parsed as 32 bits
 }
 
-// partition is a share partition in use.
+// partition is a share partition in memory: its window, and the fetches that read it or wait for it.
 type partition struct {
 	key
 	// topicSize is how many partitions the topic had when the group began to read it, or 0 if it
@@ -55,8 +55,8 @@ type partition struct {
 	// as it is.
 	closed atomic.Bool
 
-	// reading is a semaphore for the fetch that reads the log. Others would read the same records
-	// in vain. It guards sizes and rebuilt.
+	// reading is a semaphore with one permit, held by the fetch that reads the log. Concurrent fetches would read the
+	// same records, which only one of them can acquire. It guards sizes and rebuilt.
 	reading chan struct{}
 	sizes   sizeEstimate
 	rebuilt *bool // nil until Service.rebuildsBatches knows

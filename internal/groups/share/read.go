@@ -10,8 +10,8 @@ import (
 
 // This file has the steps in which a fetch reads one partition.
 
-// acquire reads a partition and locks records. If there is no memory for the first batch of the
-// response, it returns the size that it needs in buf.
+// acquire reads partition i and locks records. buf is the buffer to use, or nil to borrow one. If there is no memory
+// for the first batch of the response, it returns the size needed, and the caller may retry with such a buffer.
 func (f *fetch) acquire(ctx context.Context, i int, buf []byte) (needed int, err error) {
 	f.mu.Lock()
 	p, full := f.partitions[i], f.full()
@@ -232,6 +232,7 @@ func (f *fetch) lock(p *partition, claim *window.Claim, batches []storedBatch, d
 			f.service.saver.save(p.key)
 		}
 	})
+	// Move the kept batches together at the start of data.
 	size := 0
 	for _, batch := range kept {
 		if &batch[0] != &data[size] {

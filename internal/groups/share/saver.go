@@ -36,7 +36,8 @@ var errStopped = fmt.Errorf("%w: the gateway is shutting down", backend.ErrOutco
 // errMoved fails a commit that has stored all its changes but those of partitions that have moved.
 var errMoved = fmt.Errorf("a share partition has moved: %w", backend.ErrNotLeader)
 
-// Commit is one write to the store, which all changes since the previous write share.
+// Commit is one write to the store. It covers all changes since the previous write began, so many requests may wait for
+// the same Commit.
 type Commit struct {
 	done chan struct{}
 	err  error
@@ -64,8 +65,8 @@ func (c *Commit) Wait(ctx context.Context) error {
 	}
 }
 
-// saver writes changed share partitions, one write at a time. However many members acknowledge,
-// they take one place in the store's queue.
+// saver writes the changed share partitions to the store, one write at a time. However many members acknowledge
+// records, the store's queue therefore has at most one of the saver's writes.
 type saver struct {
 	store    backend.Entries
 	encode   func(key) (value []byte, ok bool)
@@ -74,6 +75,7 @@ type saver struct {
 	wake     chan struct{}
 	limit    int64
 
+	// total is the sum of sizes, which has the estimated size of each stored entry.
 	total atomic.Int64
 
 	mu      sync.Mutex
@@ -175,6 +177,8 @@ func (s *saver) retry(ctx context.Context, keys map[key]struct{}, cause error) {
 }
 
 func (s *saver) write(ctx context.Context, keys map[key]struct{}, afterFailure bool) error {
+	// A write that has failed may still take effect. A call without changes waits for its outcome, so that it cannot
+	// overwrite this write.
 	if afterFailure { // the failed write must not arrive after this one
 		if err := s.store.ChangeEntries(ctx, format.KindSharePartition, nil); err != nil {
 			return err

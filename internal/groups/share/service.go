@@ -1,9 +1,13 @@
 // Package share delivers the records of partitions to share groups (KIP-932), and stores what the
 // groups have acknowledged.
 //
-// The state of a share partition belongs to the partition, not to the group's coordinator: nothing
-// here knows the members of a group, only their share sessions. Package window has the state
-// machine. This package adds the log, the clock and the store.
+// A share partition is one group's state for one partition of a topic. It belongs to the partition, not to the group's
+// coordinator: nothing here knows the members of a group, only their share sessions. Package window has the state
+// machine, which is called the share partition's window. This package adds the log, the clock and the store. A
+// transition is a function that changes a window under its partition's lock.
+//
+// In the store, each share partition is one entry of backend.Entries. A dead letter is the record that is written to a
+// group's dead-letter topic for a record that has failed, which is called its original.
 //
 // An acknowledgement takes effect in memory at once, and is confirmed when it is stored. A crash
 // therefore only brings back records whose acknowledgement was not confirmed.
@@ -196,8 +200,8 @@ func (s *Service) acknowledge(m Member, id backend.Partition, apply func(*window
 	return commit, err
 }
 
-// find returns a share partition, or nil if its group has not begun to read it. The error is
-// backend.ErrNotLeader.
+// find returns a share partition, or nil if its group has not begun to read it. It returns backend.ErrNotLeader if this
+// gateway does not serve the partition.
 func (s *Service) find(k key) (p *partition, err error) {
 	err = s.leadership.whileServing([]backend.Partition{k.Partition}, func() { p = s.partitions.get(k) })
 	return p, err
@@ -242,8 +246,8 @@ func (s *Service) dropDeletedTopics(ctx context.Context) {
 	s.warn(ctx, s.directory.sweep(ctx))
 }
 
-// deletedTopics returns a function that reports whether a topic is known to be deleted. It looks
-// up each topic once.
+// deletedTopics returns a function that reports whether a topic is known to be deleted. A topic that the backend does
+// not find, but still keeps (see backend.KeptTopics), is not. The function looks up each topic once.
 func deletedTopics(ctx context.Context, topics backend.Topics) func(uuid.UUID) bool {
 	known := map[uuid.UUID]bool{}
 	keeper, _ := backend.As[backend.KeptTopics](topics)

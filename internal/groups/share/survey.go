@@ -16,7 +16,8 @@ const (
 	surveyGrowth = 1 << 20
 )
 
-// surveyor keeps one of several gateways in step with what the others store.
+// surveyor runs on each of several active gateways. It regularly reads the share partitions that all gateways have
+// stored, which is called a survey, and updates this gateway's own state from them.
 type surveyor struct {
 	indexer  *indexer
 	handover *handover
@@ -36,8 +37,9 @@ func (s *surveyor) surveyIfDue(ctx context.Context) error {
 	return err
 }
 
-// survey counts the entries of all gateways towards the state limit. It also loads the gained
-// partitions that no request has asked for, because they may have dead letters.
+// survey counts the entries of all gateways towards maxStoredBytes, and drops the state that another leader may have
+// changed. It also loads the partitions that this gateway has begun to lead but that no request has asked for, because
+// they may have dead letters to write.
 func (s *surveyor) survey(ctx context.Context) error {
 	x, err := s.indexer.current(ctx)
 	if err != nil {

@@ -8,9 +8,10 @@ import (
 
 // Taking turns
 //
-// A fetch tries its partitions in a circle, and the first one with a backlog may fill the response. The
-// session's next fetch begins after that partition. Advancing by only one would give a backlog the turns
-// of all empty partitions before it.
+// A member fetches several partitions, and one with a backlog could fill every response. So the partitions take turns.
+// A fetch tries them in a circle, and the first one with a backlog may fill the response. The session's next fetch
+// begins after that partition. If the start advanced by only one partition per fetch, a partition with a backlog would
+// also get the turns of all empty partitions before it.
 //
 // The circle never moves past a partition that had records and delivered none, for example because its
 // batch did not fit behind those of others. The next fetch begins there. Where partitions are read at

@@ -19,18 +19,22 @@ const (
 	// four bytes in big-endian order.
 	epochEntry   = "transactions"
 	epochVersion = 1
-	// maxAdopted is the highest epoch of an operator that the counter follows. The rest of the
-	// range stays for counting.
+	// An operator's WriteTxnMarkers request may give a partition any coordinator epoch, and later markers must not be
+	// below it. Up to maxAdopted, the counter jumps past such an epoch. A higher one is used for the one marker but not
+	// stored, so that the counter keeps at least half of its range.
 	maxAdopted = math.MaxInt32 / 2
 )
 
 // coordinatorEpoch is the stored counter that fences delayed markers.
 //
-// In transaction version 1, a producer keeps its epoch, so a marker that arrives late would end
-// its next transaction. That transaction begins only after every partition has acknowledged a
-// marker, and a partition then refuses those with a lower coordinator epoch. The epoch therefore
-// rises whenever a marker may still be in flight: with each controller, and after each call
-// whose outcome is unknown. An epoch is stored before it is used.
+// In transaction version 1, a producer keeps its epoch from one transaction to the next. Suppose that the write of a
+// marker times out and its retry succeeds. The producer begins its next transaction. If the first marker now arrives,
+// it ends the wrong transaction.
+//
+// A partition prevents that if the retry has a higher coordinator epoch: it then refuses markers with a lower one, and
+// the next transaction begins only after every partition has acknowledged a marker. The epoch therefore rises whenever
+// a marker may still be in flight: with each new controller, and after each call whose outcome is unknown. An epoch is
+// stored before it is used.
 type coordinatorEpoch struct {
 	store *store
 	roles scaleout.Roles
@@ -61,10 +65,11 @@ func (c *coordinatorEpoch) current(ctx context.Context) (int32, error) {
 	return c.storeAbove(ctx, 0)
 }
 
-// retire reports that a marker with the epoch may still arrive.
+// retire records that a marker with the epoch may still arrive, so that later markers get a higher epoch.
 func (c *coordinatorEpoch) retire(epoch int32) { c.usable.CompareAndSwap(epoch, 0) }
 
-// raise stores a new epoch, which only the controller can. It returns one that is not below seen.
+// raise stores a new epoch, which fails unless this gateway is the controller. seen is an epoch that a partition
+// already has, or 0. The result is the epoch for a marker to that partition: the new one, or seen if that is higher.
 func (c *coordinatorEpoch) raise(ctx context.Context, seen int32) (int32, error) {
 	if err := c.raising.Acquire(ctx, 1); err != nil {
 		return 0, err

@@ -77,8 +77,9 @@ func (f *forwarder) Verify(ctx context.Context, id string, p transaction.Produce
 	return codes
 }
 
-// Describe converts Started to this gateway's clock, with which Produce compares it. The result
-// errs on the early side.
+// Describe converts Started from the controller's clock to this gateway's, because Produce compares it with local
+// times. It subtracts the transaction's age from the time at which the call was sent, so the result may be too early,
+// but not too late.
 func (f *forwarder) Describe(ctx context.Context, id string) (transaction.Description, transaction.Code) {
 	if f.roles.AwaitCoordinating(ctx) {
 		return f.host.Describe(ctx, id)
@@ -99,8 +100,9 @@ func (f *forwarder) describeHere(ctx context.Context, id string) (description, e
 	return description{d, code, time.Since(d.Started)}, f.stillController(ctx)
 }
 
-// addHere can make the router repeat an Add that has run. Like the producer's own retry, that
-// changes nothing: the partitions are in the transaction, or it has ended and fenced the epoch.
+// addHere runs Add on this gateway. If stillController fails, the router may repeat an Add that has already taken
+// effect. Like the producer's own retry, that changes nothing: either the partitions are in the transaction, or the
+// transaction has ended and fenced the producer's epoch.
 func (f *forwarder) addHere(ctx context.Context, r transaction.AddRequest) (transaction.Code, error) {
 	return f.host.Add(ctx, r), f.stillController(ctx)
 }
@@ -109,8 +111,8 @@ func (f *forwarder) verifyHere(ctx context.Context, r verifyRequest) ([]transact
 	return f.host.Verify(ctx, r.ID, r.Producer, r.Partitions), f.stillController(ctx)
 }
 
-// stillController is checked after the host has responded. It may do so from memory, which is
-// outdated if the gateway has lost its lease.
+// stillController returns an error unless this gateway is still the controller. It is called after the host has
+// responded, because the host may respond from memory, which is outdated if the gateway has lost its lease.
 func (f *forwarder) stillController(ctx context.Context) error {
 	if !f.roles.AwaitCoordinating(ctx) {
 		return backend.ErrNotController
@@ -126,6 +128,8 @@ func onController[Request, Response any](
 		return here(ctx, r)
 	}
 	route := f.router
+	// The controller may have to write to the store. Allowance is the extra time for that, and 0 unless storage is
+	// slow.
 	route.Timeout += f.roles.Allowance()
 	return scaleout.ToController(ctx, route, method, r)
 }

@@ -22,19 +22,21 @@ const (
 	markerBytes = 16 << 10
 )
 
-// volatileGroups is a group coordinator that forgets its members, and reports when they find out.
+// volatileGroups is a group coordinator that forgets its members at a restart, and reports when it tells a consumer so.
 type volatileGroups interface {
 	OnUnknownMember(notify func(group string))
 }
 
-// inputs implements host.Inputs.
+// inputs implements host.Inputs. After a restart that has lost the groups, the transaction coordinator uses it to find
+// out whether a consumer may have read records before the restart; see restart.go in package host.
 type inputs struct {
 	volatileGroups
 	backend backend.Backend
 }
 
-// connectInputs does nothing for other coordinators. Their groups survive a restart, or else the host
-// assumes that every consumer has old input.
+// connectInputs gives the transaction coordinator its host.Inputs if the group coordinator is a volatileGroups. Any
+// other group coordinator either keeps its groups across a restart, or leaves the host to assume that every consumer
+// has read records before the restart.
 func connectInputs(p gatewayParams) {
 	txns, usesInputs := p.Coordinator.(interface{ UseInputs(host.Inputs) })
 	groups, isVolatile := coordinator.As[volatileGroups](p.Groups)
@@ -92,8 +94,11 @@ func (in *inputEnds) bounds(ctx context.Context, p backend.Partition) snapshotBo
 	return snapshotBounds{bounds, err}
 }
 
-// hadRecords does not count transaction markers: most applications commit the offset after their last
-// record, which is that of its marker. A gap counts, because compaction may have made it since.
+// hadRecords reports whether a partition had a record at or after the offset from, at the time of the snapshot.
+//
+// Transaction markers do not count. Most applications commit the offset after their last record, which is the offset of
+// that record's marker, so they would never seem to have caught up. A gap in the offsets does count, because compaction
+// may have removed its records since the snapshot.
 func (in *inputEnds) hadRecords(ctx context.Context, p transaction.Partition, from int64) (bool, error) {
 	partitions := in.topics[p.Topic]
 	if int(p.Index) >= len(partitions) {

@@ -12,8 +12,9 @@ import (
 	"github.com/iggykafka/gateway/internal/scaleout"
 )
 
-// remoteStore is the store of a controller, whose partitions other gateways lead. A leader may
-// hang, may lag behind the controller's topics, and may get a call long after it was given up.
+// remoteStore is the host.Store of the controller among several active gateways, where markers go to the partitions'
+// leaders. A leader may hang, may not know a new topic yet, and may receive a call long after the controller has given
+// up on it.
 type remoteStore struct {
 	*store
 	roles scaleout.Roles
@@ -35,6 +36,7 @@ func (s *remoteStore) WriteMarkers(ctx context.Context, m host.Marker, partition
 		if errors.Is(err, backend.ErrCoordinatorFenced) {
 			err = s.overtake(ctx, markers[i])
 		}
+		// A leader that does not find a partition may only be lagging, so that counts as done only if it is deleted.
 		if !marked(err) && (!unknown(err) || !s.deleted(ctx, markers[i].Partition)) {
 			failed, first = append(failed, partitions[i]), cmp.Or(first, err)
 		}
@@ -42,7 +44,8 @@ func (s *remoteStore) WriteMarkers(ctx context.Context, m host.Marker, partition
 	return failed, first
 }
 
-// write retires the epoch of every marker that may still arrive.
+// write sends markers to their partitions. If a marker has neither been written nor clearly refused, it may still
+// arrive, so write retires its coordinator epoch.
 func (s *remoteStore) write(ctx context.Context, markers []backend.Marker) []error {
 	errs := s.logs.WriteMarkers(ctx, markers)
 	for i, m := range markers {
@@ -55,8 +58,9 @@ func (s *remoteStore) write(ctx context.Context, markers []backend.Marker) []err
 	return errs
 }
 
-// overtake repeats a marker that was fenced. The higher epoch is that of a later controller, or
-// of an operator's WriteTxnMarkers request. Only in the second case can this one raise its own.
+// overtake repeats a marker that a partition has refused because it knows a higher coordinator epoch. That epoch comes
+// from a later controller, or from an operator's WriteTxnMarkers request. In the first case, this gateway can no longer
+// store a new epoch, so overtake fails.
 func (s *remoteStore) overtake(ctx context.Context, m backend.Marker) error {
 	latest, err := s.latestEpoch(ctx, m)
 	if err != nil {
@@ -77,9 +81,11 @@ func (s *remoteStore) deleted(ctx context.Context, p backend.Partition) bool {
 	return errors.Is(err, backend.ErrUnknownTopic) || err == nil && p.Index >= topic.Partitions
 }
 
-// StillOpen decides that a transaction is ended as an orphan. To a controller that has been
-// replaced without noticing, its successor's live transactions look like orphans, and no marker
-// has fenced it in their partitions yet. So it proves its role with a write, after it has looked.
+// StillOpen implements host.Store. If it returns true, the host ends the transaction as an orphan.
+//
+// A controller may have been replaced without noticing. Its successor's live transactions then look like orphans to it,
+// and no marker has fenced it in their partitions yet. So after it has found the transaction open, StillOpen proves
+// that this gateway is still the controller, by storing a new epoch.
 func (s *remoteStore) StillOpen(ctx context.Context, t host.OpenTransaction) (bool, error) {
 	if open, err := s.store.StillOpen(ctx, t); err != nil || !open {
 		return false, err
@@ -90,7 +96,8 @@ func (s *remoteStore) StillOpen(ctx context.Context, t host.OpenTransaction) (bo
 	return true, nil
 }
 
-// boundedLogs keeps a leader that hangs from holding an ID's lock and a background worker for long.
+// boundedLogs adds a timeout to the calls to a partition's leader. A leader that hangs would otherwise hold a
+// transactional ID's lock and a background worker for a long time.
 type boundedLogs struct {
 	backend.Transactions
 	roles scaleout.Roles

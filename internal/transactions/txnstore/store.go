@@ -51,8 +51,8 @@ func (s *store) Save(ctx context.Context, id string, state []byte) error {
 	return s.save(ctx, format.KindTransaction, id, state)
 }
 
-// save first waits for the outcome of failed saves, so that none of them can overwrite
-// this one later.
+// save stores one entry. A save that has failed may still take effect, and must not overwrite this one. So after a
+// failure, save first makes a call without changes, which waits for the outcome of the earlier ones.
 func (s *store) save(ctx context.Context, kind, name string, value []byte) error {
 	if failed := s.failedSaves.Load(); failed != s.settledSaves.Load() {
 		if err := s.backend.ChangeEntries(ctx, kind, nil); err != nil {

@@ -54,9 +54,9 @@ func (c idChecker) check(ctx context.Context, group string) (_ coordinator.Code,
 	return coordinator.None, ""
 }
 
-// isStoppedConsumerGroup reports whether an ID has committed offsets, but neither a group in the coordinator
-// nor share state. The cheapest lookup comes first. Its failure matters only if the others find nothing, so
-// members can join an existing share group during an outage.
+// isStoppedConsumerGroup reports whether an ID has committed offsets, but neither a group in the coordinator nor share
+// state. It reads the offsets first, because that lookup is the cheapest. If that read fails, the error is returned
+// only when the other two lookups find nothing, so that members can join an existing share group during an outage.
 func (c idChecker) isStoppedConsumerGroup(ctx context.Context, group string) (bool, error) {
 	committed, offsetsErr := c.offsets.FetchOffsets(ctx, group, nil)
 	if offsetsErr == nil && len(committed) == 0 {

@@ -2,7 +2,8 @@ package window
 
 import "time"
 
-// maxOvershoot is how far a claim may exceed its limits in order to end with a batch.
+// maxOvershoot is by how many records a claim that is not Exact may exceed its limits, in order to acquire the rest of
+// a batch.
 const maxOvershoot = 10_000
 
 // Claim is one attempt of a member to acquire records.
@@ -97,6 +98,7 @@ type acquisition struct {
 	locked    bool
 }
 
+// takeAvailable locks the records of r that are in the window and available again.
 func (a *acquisition) takeAvailable(r Range) {
 	for i := a.find(r.First); i < len(a.spans) && a.spans[i].First <= r.Last && a.quota > 0; i++ {
 		s := a.spans[i]
@@ -113,6 +115,7 @@ func (a *acquisition) takeAvailable(r Range) {
 	}
 }
 
+// takeNew locks the records of r that lie beyond the window's end, and so have never been delivered.
 func (a *acquisition) takeNew(r Range) {
 	end := a.end()
 	if part := (Range{end, r.Last}).head(min(a.quota, a.room)); r.First <= end && part.Len() > 0 {
@@ -121,8 +124,11 @@ func (a *acquisition) takeNew(r Range) {
 	}
 }
 
-// throttle delivers records that keep failing in ever smaller portions, and alone at their last
-// attempt. A record that crashes its consumer then does not take its neighbors with it.
+// throttle delivers records that keep failing in ever smaller portions, and alone at their last attempt. A record that
+// crashes its consumer then does not use up the deliveries of its neighbors.
+//
+// With a delivery limit of 5 and a batch of 100 records, the first three deliveries are not throttled, the fourth has
+// at most 50 records, and the fifth has one.
 func (a *acquisition) throttle(s status) {
 	limit := a.claim.DeliveryLimit
 	threshold := max(2, limit-limit/2)

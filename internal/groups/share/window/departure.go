@@ -34,6 +34,7 @@ func (w *Window) AcknowledgeLast(cfg Config, d Departure, acks []Ack) error {
 	return w.acknowledge(cfg, d.Member, d.Now, acks, func(s *span) { w.handOn(cfg, d, s) })
 }
 
+// handOn releases a span of a departing member, and keeps it from the fetches that began before the departure.
 func (w *Window) handOn(cfg Config, d Departure, s *span) {
 	w.release(cfg, s)
 	if s.state != available {

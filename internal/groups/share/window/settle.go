@@ -89,6 +89,7 @@ func (w *Window) check(cfg Config, member string, a Ack) error {
 
 func (s *status) heldBy(member string) bool { return s.state == acquired && s.member == member }
 
+// release makes a span available again, or fails it if it has reached the delivery limit.
 func (w *Window) release(cfg Config, s *span) {
 	if s.deliveries < cfg.DeliveryLimit {
 		s.status = status{deliveries: s.deliveries}
@@ -108,6 +109,7 @@ func (w *Window) TakeDropped() []Range {
 	return dropped
 }
 
+// fail gives up a span's records. They await the dead-letter topic if the group has one, and are done otherwise.
 func (s *span) fail(cfg Config, why state) {
 	if cfg.DeadLetter {
 		s.status = status{state: why, deliveries: s.deliveries}
@@ -158,6 +160,7 @@ func (w *Window) UndoAll(member string) bool {
 
 func (s *span) undo() { s.status = status{deliveries: s.deliveries - 1, pause: s.pause} }
 
+// takeBack calls change for the parts of ranges that the member still holds from that same delivery.
 func (w *Window) takeBack(member string, ranges []Delivered, change func(*span)) {
 	for _, d := range ranges {
 		w.update(d.Range, func(s *span) {

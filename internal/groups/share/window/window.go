@@ -8,8 +8,12 @@
 //	    └───────────────┘   └──────────────────────────────▶ dead letter ──┘
 //	 release, lock timeout
 //
-// State is kept for ranges of offsets, never for batches: a backend may return the same records
-// in different batches each time.
+// State is kept for ranges of offsets, never for batches: a backend may return the same records in different batches
+// each time. A span is a range whose offsets all have the same status.
+//
+// A record is withheld if a member has acquired it but may not see it, as when a record filter removes it from the
+// response. A departure is the end of a member's share session. After either, the record is kept from some members for
+// a while; see pause.go.
 package window
 
 import (
@@ -142,7 +146,8 @@ func (w *Window) update(r Range, change func(*span)) {
 	}
 }
 
-// normalize restores the invariants of the fields.
+// normalize restores the invariants of the fields. It moves the start past leading spans that are done, merges
+// neighbors with the same status, drops a last span that was never delivered, and recounts inFlight.
 func (w *Window) normalize() {
 	kept := w.spans[:0]
 	for _, s := range w.spans {
