@@ -1,10 +1,22 @@
-// Package host runs the group state machines for the built-in coordinators. Around each
-// group's [machine.Machine] it adds locking, a clock, waiting calls, limits across all groups
-// and, for persistent groups, saving. A [Host] is a [coordinator.Coordinator]; the packages memory
-// and durable each configure a Host.
+// Package host runs the groups of the built-in coordinators. Each group is a state machine without locks, clock or I/O.
+// A [Host] adds locking, a clock, waiting calls, limits across all groups and, for persistent groups, saving. It is a
+// [coordinator.Coordinator]; the packages memory and durable each configure a Host.
 //
-// This package is for the built-in coordinators. To build on it, embed the coordinator of package memory or
-// durable.
+// Most programs need only this package's options, such as [WithClock] and [WithAssignors], which they pass to
+// memory.New or durable.New. To build on a Host, embed the coordinator of package memory or durable.
+//
+// # Using a host
+//
+// A host from [New] serves requests at once, and forgets a group when its last member leaves. With [WithPersistence],
+// its groups are persistent: they are saved, and outlive their members. The owner then calls:
+//
+//   - [Host.Restore] for each saved group, and [Host.Reset] if it has to start that load again;
+//   - [Host.Run], before the first request;
+//   - [Host.Close], at the end.
+//
+// Most other methods implement the interfaces of package coordinator, which documents them. [Host.IDs],
+// [Host.InspectGroup] and [Host.RemoveGroup] serve the owner's own maintenance, such as the expiry of offsets. They
+// work on groups of any type. Inspect, Look, RemoveWhen and RemoveIf are their variants for certain types.
 //
 // # Locks
 //
@@ -27,15 +39,16 @@
 // most once a second) and retries the request. If it still does not fit, it fails with
 // COORDINATOR_NOT_AVAILABLE, and the host logs the limit, at most once a minute.
 //
-// The keys under groups give these errors:
+// The limits are configuration keys of the section groups. A request that exceeds one gets this error:
 //
 //   - max_protocols, max_member_bytes: INVALID_REQUEST.
 //   - max_members, max_roster_bytes: GROUP_MAX_SIZE_REACHED.
 //   - max_groups, max_total_members, memory_budget: COORDINATOR_NOT_AVAILABLE.
 //
-// A group without members counts as one group and as 1 KiB, or 3 KiB if it is not classic. An existing member
-// that does not grow is never rejected. A consumer group also counts 80 bytes for each subscribed partition.
-// New partitions that do not fit stay unassigned until there is memory for them.
+// A group without members counts as one group towards max_groups, and as 1 KiB towards memory_budget, or 3 KiB if it is
+// not classic. A request of an existing member is never rejected unless it makes the member grow. A consumer group also
+// counts 80 bytes for each subscribed partition. New partitions that do not fit stay unassigned until there is memory
+// for them.
 //
 // The cached description of a stable classic group is not counted: it takes about 400 bytes plus 110 for each
 // member, whatever the size of the metadata and assignments.

@@ -12,7 +12,8 @@ import (
 	"github.com/iggykafka/gateway/coordinator/group"
 )
 
-// Host runs groups. Create one with [New].
+// Host holds the groups of one coordinator in memory, and serves their requests. It is safe for concurrent use. Create
+// one with [New].
 type Host struct {
 	cfg       coordinator.Config
 	env       consumer.Env              // the configuration and callbacks that all state machines share
@@ -48,8 +49,8 @@ func WithMemberIDs(next func(coordinator.JoinRequest) string) Option {
 	return func(h *Host) { h.newID = next }
 }
 
-// New returns a host without groups. The configuration must be valid. If RetainClientIdentity is
-// "auto", the host treats it as "off".
+// New returns a host without groups. The configuration must be valid, so begin with [coordinator.DefaultConfig]. If
+// cfg.RetainClientIdentity is "auto", the host treats it as "off".
 func New(cfg coordinator.Config, opts ...Option) *Host {
 	cfg.RetainClientIdentity = cfg.RetainClientIdentity.Or(coordinator.Off)
 	c := &Host{

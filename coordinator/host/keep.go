@@ -11,22 +11,21 @@ import (
 	"github.com/iggykafka/gateway/internal/util/backoff"
 )
 
-// Save replaces the stored state of a group. A nil state deletes it.
+// Save replaces the stored state of a group, and returns once that is durable. A nil state deletes it. The host calls
+// it concurrently for different groups, but never for the same one.
 type Save func(ctx context.Context, group string, state []byte) error
 
-// WithPersistence returns the option that makes the host's groups persistent. Their state is saved, and
-// they still exist after their last member has left; see [group.NewPersistent]. Once [Host.Run] has
-// been called, each has a timer that applies its timeouts. Members' client IDs and hosts are
-// kept only with groups.retain_client_identity, which package durable turns on by default.
+// WithPersistence makes the host's groups persistent: their state is passed to save, and they still exist after their
+// last member has left. Once [Host.Run] has been called, each group has a timer that applies its timeouts. Members'
+// client IDs and hosts are kept only with groups.retain_client_identity, which package durable turns on by default.
 //
 // # Saves
 //
-// A goroutine saves the changes of a step, which is the handling of one request or timeout.
-// Successful JoinGroup and SyncGroup responses wait until all earlier changes are saved, and so does
-// the response to a LeaveGroup that empties the group. Heartbeats and commits do not wait. No client
-// therefore acts on a generation that is not stored, and a generation number is never reused for
-// other members after a crash. (Kafka stores a generation only after the leader's SyncGroup. The
-// host also stores it when the join phase ends.)
+// A goroutine saves a group after a request or timeout has changed it. Successful JoinGroup and SyncGroup responses
+// wait until all earlier changes are saved, and so does the response to a LeaveGroup that empties the group. Heartbeats
+// and commits do not wait. No client therefore acts on a generation that is not stored, and a generation number is
+// never reused for other members after a crash. (Kafka stores a generation only after the leader's SyncGroup. The host
+// also stores it when the join phase ends.)
 //
 // A group's saves run one at a time. While one is in flight, later changes replace the queued
 // one. If a save fails, the waiting responses become COORDINATOR_NOT_AVAILABLE and, as in
@@ -93,7 +92,8 @@ func (c *Host) Restore(id string, state []byte) error {
 	return err
 }
 
-// Reset drops all restored groups. Call it only before [Host.Run].
+// Reset drops all restored groups, so that a load that has failed halfway can start again. Call it only before
+// [Host.Run].
 func (c *Host) Reset() {
 	c.mu.Lock()
 	defer c.mu.Unlock()

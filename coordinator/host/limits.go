@@ -16,7 +16,8 @@ import (
 // This file reports the requests that a limit on all groups refuses. Their code,
 // COORDINATOR_NOT_AVAILABLE, only makes clients retry, and the classic protocol has no message.
 
-// A limit is the message with which a limit on all groups refuses a heartbeat.
+// A limit identifies one of the limits on all groups together, or none if it is empty. Its value is the error message
+// of a heartbeat that the limit refuses.
 type limit string
 
 const (

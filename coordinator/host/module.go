@@ -13,7 +13,8 @@ import (
 	"github.com/iggykafka/gateway/coordinator/assignor"
 )
 
-// Plugins holds the optional dependencies that other fx modules may supply to a coordinator.
+// Plugins holds the optional dependencies that other fx modules may supply to a coordinator. A coordinator's fx
+// constructor takes it as an argument, and passes the result of [Plugins.Options] to [New].
 type Plugins struct {
 	fx.In
 	Assignors []assignor.Assignor       `group:"gateway.assignors"`

@@ -194,8 +194,8 @@ func (c *Host) abandoned() map[string]group.Mark {
 	return found
 }
 
-// Fullness returns how much of groups.max_groups and groups.memory_budget is used, for the gateway's
-// metrics. Unless groups are persistent, the abandoned ones do not count, because they are removed
+// Fullness returns the used fractions of groups.max_groups and groups.memory_budget, for the gateway's metrics. Unless
+// groups are persistent, a group whose sessions have all expired does not count, because the host removes such groups
 // before a limit refuses a request.
 func (c *Host) Fullness() fullness.Ratios {
 	c.mu.RLock()
@@ -221,8 +221,7 @@ func (c *Host) IDs() []string {
 	return slices.AppendSeq(make([]string, 0, len(c.groups)), maps.Keys(c.groups))
 }
 
-// Look calls fn under the group's lock, if the group exists and is a classic group. fn must not
-// change the group.
+// Look is like [Host.InspectGroup], but calls fn only for a classic group.
 func (c *Host) Look(id string, fn func(*group.Group)) {
 	c.Inspect(id, func(g *consumer.Group) {
 		if classic := g.Classic(); classic != nil {
@@ -240,8 +239,8 @@ func (c *Host) Inspect(id string, fn func(*consumer.Group)) {
 	})
 }
 
-// Summary is a read-only view of a group of any type. For a classic or consumer group, its dynamic
-// type is [*consumer.Group], which documents these methods.
+// Summary is a read-only view of a group of any type, which [Host.InspectGroup] and [Host.RemoveGroup] pass to their
+// callbacks. For a classic or consumer group, its dynamic type is [*consumer.Group], which documents these methods.
 type Summary interface {
 	List() coordinator.Listing
 	Idle() bool            // the group has no members
@@ -250,8 +249,8 @@ type Summary interface {
 	SubscribedTopics() []string
 }
 
-// InspectGroup calls fn for a group, under its lock, if it exists. fn must not
-// change the group.
+// InspectGroup calls fn with a group, if the group exists. It does not apply the group's timeouts first. fn runs under
+// the group's lock, so it must not call the host, change the group, or keep the Summary.
 func (c *Host) InspectGroup(id string, fn func(Summary)) {
 	if e := c.lockGroup(id); e != nil {
 		defer e.mu.Unlock()

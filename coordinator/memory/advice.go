@@ -6,8 +6,9 @@ import (
 	"go.uber.org/zap"
 )
 
-// advice recommends the durable coordinator once, when the first application appears that suffers from
-// this one. Its users would otherwise find out at a restart, from symptoms that do not name the cause.
+// advice logs a recommendation of the durable coordinator, once, when it first sees an application that suffers from
+// losing its group at a restart. The operator would otherwise find out only at a restart, from symptoms that do not
+// name the cause.
 type advice struct {
 	log  *zap.Logger
 	once sync.Once

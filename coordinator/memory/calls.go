@@ -6,8 +6,11 @@ import (
 	"github.com/iggykafka/gateway/coordinator"
 )
 
-// OnUnknownMember sets a function that is called before a consumer is told that its group does not know
-// it, which is how it learns of a restart. Call it before the first request. The function must not block.
+// OnUnknownMember sets a function that is called just before a consumer is told that its group does not know it. That
+// response is how a consumer learns of a restart. The transaction coordinator uses the function to find out until when
+// a consumer may have been reading with its old membership.
+//
+// Call OnUnknownMember before the first request. notify must not block.
 func (c *Coordinator) OnUnknownMember(notify func(group string)) { c.onUnknownMember = &notify }
 
 func (c Coordinator) reportIfUnknown(group, member string, code coordinator.Code) {
@@ -39,7 +42,7 @@ func (c Coordinator) Sync(ctx context.Context, r coordinator.SyncRequest) coordi
 	return result
 }
 
-// Heartbeat implements [coordinator.Coordinator].
+// Heartbeat implements [coordinator.Heartbeater].
 func (c Coordinator) Heartbeat(ctx context.Context, r coordinator.HeartbeatRequest) coordinator.Code {
 	code := c.Host.Heartbeat(ctx, r)
 	c.reportIfUnknown(r.Group, r.MemberID, code)

@@ -9,7 +9,10 @@ import (
 	"github.com/iggykafka/gateway/coordinator/internal/machine"
 )
 
-// Coordinator keeps groups in memory. Create one with [New].
+// Coordinator keeps groups in memory. It is safe for concurrent use. Create one with [New].
+//
+// The embedded [host.Host] does the work, and has the methods that are not listed here. Coordinator wraps some of them
+// only to call the function of [Coordinator.OnUnknownMember], and to log a recommendation of the durable coordinator.
 type Coordinator struct {
 	*host.Host
 	advice *advice // nil without a log
@@ -19,7 +22,7 @@ type Coordinator struct {
 
 var _ coordinator.Coordinator = (*Coordinator)(nil)
 
-// Option configures a Coordinator.
+// Option configures a Coordinator. The options of package host, such as [host.WithAssignors], are accepted too.
 type Option = host.Option
 
 // Clock provides the time and timers. Its time must not go back.
@@ -34,8 +37,8 @@ func WithMemberIDs(next func(coordinator.JoinRequest) string) Option {
 	return host.WithMemberIDs(next)
 }
 
-// WithFirstEpoch replaces the source of the epoch at which each new consumer group starts, which
-// is random by default. Nil starts every group at 1, as tests with fixed responses need.
+// WithFirstEpoch replaces the source of the epoch at which each new consumer group starts, which is random by default.
+// If next is nil, every group starts at 1, which suits tests that expect fixed responses.
 func WithFirstEpoch(next func() int32) Option { return host.WithFirstEpoch(next) }
 
 // New returns a coordinator without groups. The coordinator serves at once, and needs neither a start

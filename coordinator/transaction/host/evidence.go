@@ -24,7 +24,11 @@ type (
 	inputKey    uint64 // a group and a partition
 )
 
-// evidence holds what is known about consumers and their partitions since the restart; see restart.go.
+// evidence holds what the host has learned about consumers and their partitions since the restart. restart.go explains
+// the problem, and uses the evidence to decide whether to refuse a transaction's offsets.
+//
+// Old input is a record that a consumer read with a membership from before the restart. A consumer is trusted once it
+// is known to hold none, as after it has aborted and rewound.
 type evidence struct {
 	restart   time.Time
 	atRestart *snapshot
@@ -38,7 +42,8 @@ type evidence struct {
 	partitions *simplelru.LRU[inputKey, *groupInput]
 }
 
-// loss is the last time that a consumer of a group was told that it has lost its membership.
+// loss is the last time at which a consumer of a group was told that it has lost its membership, with a snapshot from
+// just after that time. Only records that the snapshot covers can be old input of the group.
 type loss struct {
 	at   time.Time
 	ends *snapshot
@@ -48,13 +53,13 @@ type loss struct {
 type groupInput struct {
 	// from is at most the committed offset at the restart.
 	from int64
-	// caughtUp is a snapshot in which no record follows that offset, or nil.
+	// caughtUp is a snapshot that is known to have no record at or after from, or nil. It saves repeating that check.
 	caughtUp *snapshot
 	// last is the latest offset that was accepted, or nil.
 	last *sending
 }
 
-// sending is one offset of a request.
+// sending is one offset of a TxnOffsetCommit request, with what is known about its sender.
 type sending struct {
 	consumer consumerKey
 	member   bool // the request names a member
@@ -91,7 +96,8 @@ func (v *evidence) noteLoss(group string) {
 	}
 }
 
-// lastLoss has the snapshot of the restart if no consumer of the group has been told; mu is held.
+// lastLoss returns a group's last loss. If it has none, the result has the snapshot of the restart. But if v.losses is
+// full, a loss may have gone unrecorded, so the result has no snapshot. The caller holds v.mu.
 func (v *evidence) lastLoss(group string) loss {
 	last, ok := v.losses[groupKey(maphash.String(v.seed, group))]
 	if !ok && len(v.losses) < maxEvidence {
@@ -100,9 +106,11 @@ func (v *evidence) lastLoss(group string) loss {
 	return last
 }
 
-// consumerOf identifies the consumer that has read a partition for a request. One that assigns itself
-// partitions has no name, but it is their only reader. A subscriber that the request does not name is
-// known only by its producer.
+// consumerOf identifies the consumer that has read a partition for a request:
+//
+//   - A member that the request names is identified by its member ID.
+//   - A consumer that assigns itself partitions has no ID. It is their only reader, so the partition identifies it.
+//   - A member that the request does not name is identified by the transactional ID of its producer.
 func (v *evidence) consumerOf(r transaction.OffsetsRequest, p transaction.Partition) consumerKey {
 	consumer := struct {
 		group, member, producer string
@@ -133,8 +141,8 @@ func (v *evidence) trust(consumer consumerKey, since time.Time) {
 	}
 }
 
-// trusts reports whether a consumer had no old input when a transaction began. It may have handed
-// such input to several producers before the first of them was refused.
+// trusts reports whether a consumer was already trusted when a transaction began. Being trusted now is not enough: the
+// consumer may have handed old input to several producers before the first of them was refused.
 func (v *evidence) trusts(consumer consumerKey, began time.Time) bool {
 	v.mu.Lock()
 	defer v.mu.Unlock()
@@ -144,7 +152,8 @@ func (v *evidence) trusts(consumer consumerKey, began time.Time) bool {
 
 func (v *evidence) sinceRestart(c state.Committed) bool { return c.Time > v.restart.UnixMilli() }
 
-// input returns a group's progress; mu is held. At the first call, committed is its committed offset, or zero.
+// input returns a group's progress in a partition, and creates it if necessary from committed, which is the group's
+// committed offset or zero. The caller holds v.mu.
 func (v *evidence) input(group string, p transaction.Partition, committed state.Committed) *groupInput {
 	key := v.keyOf(group, p)
 	in, ok := v.partitions.Get(key)
@@ -175,6 +184,8 @@ func (v *evidence) overlaps(group string, p transaction.Partition, sent sending,
 	if last == nil || last.consumer == sent.consumer || last.trusted && sent.trusted {
 		return false
 	}
+	// The other consumer's offset is still pending, or an offset committed since the restart either covers this one or
+	// was committed while this transaction was open.
 	overlap := pending || v.sinceRestart(committed) && (sent.offset <= committed.Offset || sent.began.UnixMilli() < committed.Time)
 	if overlap {
 		last.trusted = true // otherwise a consumer that repeats an idle partition's offset would never pass
@@ -187,6 +198,7 @@ func (v *evidence) overlaps(group string, p transaction.Partition, sent sending,
 func (v *evidence) hadInput(ctx context.Context, group string, p transaction.Partition, sent sending) bool {
 	v.mu.Lock()
 	in, lost := v.input(group, p, state.Committed{}), v.lastLoss(group)
+	// passed means that the last accepted offset came from this same member, which was not trusted then either.
 	passed := sent.member && in.last != nil && in.last.consumer == sent.consumer && !in.last.trusted
 	caughtUp := in.caughtUp != nil && in.caughtUp == lost.ends
 	v.mu.Unlock()

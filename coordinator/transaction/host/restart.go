@@ -26,14 +26,15 @@ import (
 // the coordinator. So the request is refused if its consumer may have read the input before the restart.
 // The application then aborts, and rewinds its consumer.
 //
-// Refusals must be rare, however. Spring Kafka takes another producer from a pool for each attempt, and
-// skips a record after ten. Other frameworks exit at the first. So a refusal needs evidence, which is
-// that the partition had uncommitted records at the restart, and it is the consumer that an abort clears.
+// Refusals must be rare, however. Spring Kafka takes another producer from a pool for each attempt, and skips a record
+// after ten attempts. Other frameworks exit at the first refusal. So a refusal needs evidence, namely that the
+// partition had uncommitted records at the restart. And after an abort, the host trusts the consumer that has rewound,
+// whichever producer it uses next.
 //
-// For a consumer, the restart lasts until it is told that its group does not know it, because it keeps
-// fetching until then. It then rejoins, and reads the same records again from the committed offset. If the
-// application keeps its transaction open meanwhile, that has the results twice, and names a valid member.
-// So the records that arrive until a group's last consumer has been told count as old too.
+// A consumer does not notice the restart at once. It keeps fetching until it is told that its group does not know it.
+// It then rejoins, and reads the same records again from the committed offset. If the application keeps its transaction
+// open meanwhile, the transaction has the results twice, and yet names a valid member. So the records that arrive until
+// a group's last consumer has been told count as old input too.
 
 var (
 	errOpenAtRestart = errors.New("the transaction was open when the gateway restarted and lost its groups")
@@ -41,7 +42,8 @@ var (
 	errTwoConsumers  = errors.New("a partition has had two consumers since the gateway restarted and lost its groups")
 )
 
-// inputStatus is what a producer's own history says about its input.
+// inputStatus is what a producer's own history says about its input. The values go from the safest to the least safe,
+// and the code relies on that order.
 //
 // Offsets that TxnOffsetCommit added before the restart (which are "pending" until the transaction
 // ends) may still commit. They passed the generation check then, and consumers that require stable
@@ -52,10 +54,11 @@ const (
 	// inputAfterRestart means that the producer has been initialized since the restart. An application
 	// that starts must not be refused.
 	inputAfterRestart inputStatus = iota
-	// inputRewound means that the producer has aborted, but not for which current member. That is taken
-	// to be the next one that it names, because a classic member rejoins under a new ID.
+	// inputRewound means that the producer has aborted, so its consumer has rewound, but the host does not know which
+	// member that is. It assumes the next member that the producer names, because a classic member rejoins under a new
+	// ID.
 	inputRewound
-	// inputUnknown means that the producer is older than the restart. It depends on the consumer.
+	// inputUnknown means that the producer is older than the restart. The evidence about its consumer decides.
 	inputUnknown
 	// inputBeforeRestart means that the ongoing transaction was already open at the restart.
 	inputBeforeRestart
@@ -68,7 +71,7 @@ type producerInput struct {
 	accepted bool
 	// refused holds the consumers that will rewind when the ongoing transaction aborts.
 	refused []consumerKey
-	// refusedMember is set if that is a current member of its group.
+	// refusedMember is set if the refused request named a current member of its group.
 	refusedMember bool
 }
 
@@ -153,6 +156,9 @@ func (c inputCheck) run(ctx context.Context, committed map[transaction.Partition
 	return conflict
 }
 
+// sending describes one offset of the request. Its consumer is trusted if the producer has been initialized or has
+// aborted since the restart, if the restart is long ago and the producer has had offsets accepted, or if the evidence
+// trusts the consumer itself.
 func (c inputCheck) sending(o transaction.Offset) sending {
 	consumer := c.evidence.consumerOf(c.request, o.Partition)
 	trusted := c.producer.status <= inputRewound || c.late && c.producer.accepted || c.evidence.trusts(consumer, c.began)

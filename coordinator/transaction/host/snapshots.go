@@ -9,7 +9,12 @@ import (
 	"github.com/iggykafka/gateway/internal/util/tasks"
 )
 
-// Inputs tells a host which records consumers may have read with a membership from before it started.
+// Inputs helps a host to decide whether a transaction's input may have been read before a restart that lost the groups.
+// Such input may be processed twice; see "Stale offsets" in the package's documentation.
+//
+// The host takes a snapshot of the ends of all partitions when it starts, and again when a consumer learns that it has
+// lost its membership. If a group had committed all records of a partition up to that end, its consumers cannot hold
+// any old input from that partition, and their offsets need not be refused for it.
 type Inputs interface {
 	// Snapshot notes where all partitions end now, and must return within a few seconds. Its result
 	// reports whether a partition had a record at or after an offset then.
@@ -18,8 +23,8 @@ type Inputs interface {
 	OnUnknownMember(func(group string))
 }
 
-// UseInputs must be called before the host starts. Without it, the host assumes that every partition
-// had uncommitted records at the restart; see "Stale offsets" in the package's documentation.
+// UseInputs sets the host's Inputs, and must be called before the host starts. Without it, the host assumes that every
+// partition had uncommitted records at the restart; see "Stale offsets" in the package's documentation.
 func (h *Host) UseInputs(inputs Inputs) {
 	h.inputs = inputs
 	inputs.OnUnknownMember(func(group string) {
@@ -30,8 +35,8 @@ func (h *Host) UseInputs(inputs Inputs) {
 }
 
 const (
-	// snapshotWait is how long a start waits for its snapshot. Records that arrive before a snapshot is
-	// complete may count as old.
+	// snapshotWait is how long Start waits for the first snapshot. Records that arrive before a snapshot is complete
+	// may count as old input, which can cause a needless refusal.
 	snapshotWait = time.Second
 	// snapshotInterval is the pause after a snapshot. All requests during it share the next one.
 	snapshotInterval = 250 * time.Millisecond
@@ -39,7 +44,8 @@ const (
 	maxSnapshots = 32
 )
 
-// snapshot holds the ends of all partitions. In a nil one, all are unknown.
+// snapshot holds the end offsets of all partitions, which are read in the background. A nil *snapshot is valid, and
+// means that all ends are unknown.
 type snapshot struct {
 	begun, complete chan struct{}
 	// The rest is set when complete is closed.
@@ -77,7 +83,9 @@ type snapshots struct {
 	count  int
 }
 
-// request returns a snapshot that begins after the call, or nil if there will be none.
+// request returns a snapshot that begins after the call, so that it covers every record that a consumer can have read
+// until now. If the latest snapshot has not begun yet, the caller shares it. The result is nil if there are no Inputs,
+// if maxSnapshots have been taken, or if the host has stopped.
 func (q *snapshots) request() *snapshot {
 	previous := q.latest
 	if previous != nil {
@@ -99,6 +107,7 @@ func (q *snapshots) request() *snapshot {
 	return s
 }
 
+// take fills s, once snapshotInterval has passed since the previous snapshot was complete.
 func (q *snapshots) take(ctx context.Context, s, previous *snapshot) {
 	if previous.await(ctx) {
 		_ = backoff.Sleep(ctx, snapshotInterval-time.Since(previous.completed)) // if ctx has ended, so does the snapshot

@@ -2,13 +2,17 @@ package state
 
 import "github.com/iggykafka/gateway/coordinator/transaction"
 
-// Fence returns a state from a backup in which no running producer can continue. env must have a new producer ID.
+// Fence changes a state from a backup so that no running producer can continue with it. env must have a new producer
+// ID.
 //
-// Aborting an ongoing transaction would not be enough: a producer that was idle during the backup may have begun
-// one since, and would commit its second half. Nor would the next epoch, which the lost history may have given out.
-// Removing the ID would answer a repeated commit with InvalidProducerIDMapping, on which Flink fails. So the ID gets
-// the epoch that no producer has, and its ongoing transaction becomes an orphan. A prepared transaction needs its
-// epoch for the markers, and switches to another producer ID when it completes.
+// The transactional ID gets an epoch that no producer ever has, and its ongoing transaction becomes an orphan, which
+// the host aborts. A prepared transaction needs its epoch for the markers, so it switches to another producer ID when
+// it completes instead. Simpler ways would not work:
+//
+//   - Aborting only the ongoing transaction: a producer that was idle during the backup may have begun one since, and
+//     would commit its second half.
+//   - Moving to the next epoch: a producer may have been given that epoch after the backup.
+//   - Removing the ID: a repeated commit would get InvalidProducerIDMapping, on which Flink fails.
 func (s *State) Fence(env Env) *State {
 	if s.Prepared() {
 		next := *s
