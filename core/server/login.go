@@ -164,7 +164,7 @@ func (c *conn) markIdentified() {
 	}
 }
 
-// stranger reports whether the client used a handshake permit and is not yet identified.
+// unidentified reports whether the client used a handshake permit and is not yet identified.
 func (c *conn) unidentified() bool { return c.opening != nil && !c.known.Load() }
 
 // excuseSilence limits how long a connection without SASL counts as a stalled handshake while it
