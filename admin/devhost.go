@@ -2,9 +2,10 @@ package admin
 
 import "net/http"
 
-// checkEveryHost rejects requests for a foreign Host in development mode. The console then needs
-// no login on any interface, so a web page could otherwise read records through DNS rebinding.
-// The probes show no data, and other containers ask them by the service's name.
+// checkEveryHost rejects requests whose Host header does not name the listener, in development mode without a login.
+// In that mode the console needs no login on any interface, so a web page could otherwise read records through DNS
+// rebinding. /readyz and /livez are exempt: they show no data, and other containers request them by the service's
+// name.
 func (l *Listener) checkEveryHost(next http.Handler) http.Handler {
 	if !l.dev || l.cfg.BasicAuth {
 		return next

@@ -40,7 +40,8 @@ func (l *Listener) isAction(r *http.Request) bool {
 	return marked || l.cfg.Actions && r.Method == http.MethodPost && pattern == actionsPattern
 }
 
-// guardAction refuses the callers that the console's actions refuse.
+// guardAction gives a route that changes something the same protection as the console's actions. It refuses
+// cross-origin requests, and refuses all requests if the listener needs a login and has none.
 func (l *Listener) guardAction(next http.Handler) http.Handler {
 	return new(http.CrossOriginProtection).Handler(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if reasons := l.exposure.NeedsLogin(); len(reasons) > 0 {

@@ -16,6 +16,8 @@ import (
 	"github.com/iggykafka/gateway/core/security"
 )
 
+// This file builds the pages of ACLs, SCRAM users and quotas, and has the filtered table that other pages use too.
+
 // list is one page of a table that can be filtered by name and sorted.
 type list[Row any] struct {
 	Name  string // the filter
@@ -42,7 +44,7 @@ type aclsPage struct {
 	Listed       bool // the authorizer has ACLs
 	SuperUsers   []string
 	AllowIfNoACL bool
-	ShowConfig   bool // the two fields above
+	ShowConfig   bool // the user may see SuperUsers and AllowIfNoACL
 }
 
 var aclColumns = columns[security.ACL]{

@@ -38,8 +38,8 @@ func (a Actions) reasonsOff() []string {
 	return a.Off()
 }
 
-// action is a form, and the Kafka request that submitting it sends. That request decides whether
-// the user is permitted.
+// action is a form, and the Kafka request that submitting it sends. load reads what the form shows, and runs for
+// both GET and POST. perform sends the request, whose authorization decides whether the user is permitted.
 type action struct {
 	menuItem
 	load    func(context.Context, *http.Request, *actionPage) error
@@ -61,14 +61,15 @@ func allActions(topics topicActions, groups groupActions, records recordActions)
 	}
 }
 
+// actionPage is the data of an action's form and of its result. Each action fills in only the fields that it needs.
 type actionPage struct {
 	menuItem
 	Name      string     // of the topic or group
-	Form      url.Values // as it was typed; a link can fill it in only with a stored record
+	Form      url.Values // the fields as they were typed; a link can prefill them only from a stored record
 	Submitted bool
 	Off       []string
-	// Done reports a success, and Next is the page that shows its effect. Both are void if there
-	// is a Problem.
+	// Done is the message of a success, and Next is the page that shows its effect. An action may set them before it
+	// knows its result, so both are ignored if there is a Problem.
 	Done    string
 	Next    choice
 	Problem error
@@ -84,7 +85,7 @@ type actionPage struct {
 	Schemas topicSchemas
 	// Obstacle is why the Source would be refused if its form were submitted as it is.
 	Obstacle error
-	// led has the topic's partitions, by their leader.
+	// led has the topic's partition indexes, by the ID of the gateway that leads them.
 	led map[int32][]int32
 }
 

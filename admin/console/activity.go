@@ -23,7 +23,8 @@ import (
 const (
 	// shownRanks is how many of the busiest topics and of the most lagging groups are listed.
 	shownRanks = 5
-	// lagTimeout leaves the time to sum up what is known after a leader has not responded.
+	// lagTimeout limits the search for lagging groups. It exceeds peerTimeout, so that there is still time to sum up
+	// the known lag after a partition's leader has failed to respond.
 	lagTimeout = peerTimeout + time.Second/2
 	// longTransaction is the age from which the overview points out an open transaction.
 	longTransaction = time.Minute

@@ -12,6 +12,8 @@ import (
 	"github.com/iggykafka/gateway/internal/scaleout/topology"
 )
 
+// This file limits the calls to the store that one page makes, and caches the partition bounds that they return.
+
 const (
 	// asksAtOnce is how many concurrent store calls one page makes.
 	asksAtOnce = 8
@@ -56,7 +58,7 @@ type ends struct {
 	known map[backend.Partition]*backend.Bounds // nil: deleted or unreachable
 	// unreachable has the partitions whose leader has not responded.
 	unreachable map[backend.Partition]bool
-	deadline    time.Time // for all leaders, from the first call on
+	deadline    time.Time // for the calls to all leaders together; the first call sets it
 }
 
 // newEnds returns ends for a page. sorted says that the page's order depends on them.
@@ -97,7 +99,8 @@ func (e *ends) learn(ctx context.Context, ps []backend.Partition) error {
 	return err
 }
 
-// learnFromLeaders does not fail for a leader that does not respond.
+// learnFromLeaders is learn for several active gateways. If a leader does not respond, its partitions are marked as
+// unreachable, and the page does not fail.
 func (e *ends) learnFromLeaders(ctx context.Context, gateways backend.Gateways, ps []backend.Partition) error {
 	if e.deadline.IsZero() {
 		e.deadline = time.Now().Add(peerTimeout)

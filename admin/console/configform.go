@@ -17,6 +17,9 @@ import (
 	"github.com/iggykafka/gateway/internal/util/parse"
 )
 
+// This file has the config fields of the forms that create and edit a topic. Each config has two fields: set.NAME is
+// the value that the user edits, and was.NAME is the value that the form first showed.
+
 // editableConfigs returns the configs that a form has fields for.
 func editableConfigs(catalog *topicconfig.Catalog, t backend.Topic) topicConfigs {
 	isMirrorSource := func(row configRow) bool { return row.Name == topicconfig.MirrorSource } // clearing it would promote the mirror

@@ -30,7 +30,8 @@ var configColumns = columns[configRow]{
 	"source": by(func(c configRow) string { return c.Source }),
 }
 
-// topicConfigs are the configs of a topic. Inert configs have no effect and are not set on it.
+// topicConfigs are the configs of a topic. Inert has those that have no effect in the gateway and that the topic
+// does not override. Effective has all others.
 type topicConfigs struct{ Effective, Inert []configRow }
 
 // configsOf returns a topic's configs, with the common ones first and the others by name.
@@ -66,8 +67,8 @@ func source(s kmsg.ConfigSource) string {
 
 const unlimited = "unlimited"
 
-// noLimit returns the value for which a form has the word unlimited. For a config that is not a limit,
-// that is the word itself, so that the refusal names what was typed.
+// noLimit returns the Kafka value that the word "unlimited" stands for in a form, such as -1 for retention.ms. If
+// the config is not a limit, it returns the word itself, so that the resulting error quotes what the user typed.
 func (row configRow) noLimit() string {
 	switch {
 	case strings.HasPrefix(row.Name, "retention."):

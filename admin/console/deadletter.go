@@ -16,8 +16,8 @@ import (
 // Stream and Quarkus.
 var deadLetterPrefixes = []string{"__dlq.errors.", "__connect.errors.", "__streams.errors.", "kafka_dlt-original-", "x-original-", "dead-letter-"}
 
-// origin is where a dead letter says that it comes from. Any producer can write such headers, so the
-// console only ever offers it.
+// origin is the record that a dead letter's headers name as its original. Any producer can write such headers, so
+// the console offers the origin as a link or a target, and never acts on it by itself.
 type origin struct {
 	Topic     string
 	Partition int32 // negative if it is unknown

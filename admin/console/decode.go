@@ -15,6 +15,8 @@ import (
 	"github.com/iggykafka/gateway/internal/groups/lag"
 )
 
+// This file decodes the subscriptions and assignments of group members, and shortens them for a group's page.
+
 const (
 	// consumerType is the protocol type whose metadata the console can decode.
 	consumerType = "consumer"

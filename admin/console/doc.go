@@ -11,10 +11,17 @@
 //
 // # Structure
 //
+// A builder is a function that loads the data of one page, and a view is the template that shows this data.
 // routes.go gives each URL a builder and the permission that it needs, and a renderer turns the builder's
-// result into a response. Builders of pages belong to types such as topicPages, and only read. The forms of
-// actions belong to topicActions, groupActions and recordActions, and only Actions.form sends their requests.
-// Both kinds read through groupReader and recordReader.
+// result into a response. Builders of pages belong to types such as topicPages, and only read.
+//
+// An action is a form that changes something. The forms belong to topicActions, groupActions and recordActions,
+// and only Actions.form sends their requests. Pages and actions both read through groupReader and recordReader.
+//
+// A slot is a permit of a semaphore that limits how many pages are built at once. A partition's bounds are its
+// log start offset and log end offset. A group's position in a partition is its committed offset, or the start
+// offset of a share group. A field named Share is a fraction from 0 to 1 that a page draws as a bar, and has
+// nothing to do with share groups.
 //
 // # Bounds
 //

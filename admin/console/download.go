@@ -59,6 +59,7 @@ func (mp messagePages) download(ctx context.Context, r *http.Request) (any, erro
 // jsonObject has the fields that consume --json prints and produce -f json reads.
 type jsonObject map[string]any
 
+// with sets a field to data: as a string, as null for nil, or as NAME_base64 beside a null if data is not UTF-8.
 func (o jsonObject) with(name string, data []byte) jsonObject {
 	switch o[name] = nil; {
 	case !utf8.Valid(data):

@@ -14,7 +14,8 @@ type topicSchemas struct{ Key, Value subjectSchema }
 type subjectSchema struct {
 	Subject string
 	encoder *schemas.Encoder
-	// Missing is set if the registry says that there is no such subject, and Unknown if it does not say.
+	// Missing is set if the registry says that there is no such subject. Unknown is set if the lookup has failed for
+	// another reason, so that the subject may or may not exist.
 	Missing bool
 	Unknown error
 }
@@ -46,7 +47,8 @@ func (ra recordActions) latestSchema(ctx context.Context, subject string) subjec
 // Encodes reports whether the subject has a schema.
 func (s subjectSchema) Encodes() bool { return s.encoder != nil }
 
-// encode converts JSON to the schema, if there is one. A text that was decoded with source keeps that type.
+// encode converts typed JSON with the subject's schema. If the subject does not exist, it returns the text as it is.
+// If the text was decoded from a stored record, source is that record's schema, and the result keeps its type.
 func (s subjectSchema) encode(text []byte, source schemas.Schema) ([]byte, error) {
 	if s.encoder == nil {
 		return text, s.Unknown

@@ -50,7 +50,7 @@ var gatewayColumns = columns[gatewayRow]{
 	"partitions": by(func(g gatewayRow) int { return g.Partitions }),
 }
 
-// newGatewayTable takes the result of survey.CountLed, or nil.
+// newGatewayTable lists the gateways of m. led has the number of partitions that each leads, and is nil if unknown.
 func newGatewayTable(r *http.Request, m backend.Membership, led map[int32]int) *gatewayTable {
 	t := &gatewayTable{Counted: led != nil}
 	for _, g := range m.Gateways {
@@ -73,7 +73,8 @@ type onController struct {
 	Link    string // to a page of its console; empty if that is not known
 }
 
-// elsewhere returns nil if this gateway hosts the coordinators. page is the path to link to.
+// elsewhere says which gateway is the controller, and so hosts the coordinators. It returns nil if that is this
+// gateway. page is the path on the controller's console to link to.
 func (d deployment) elsewhere(ctx context.Context, page string) *onController {
 	if d.gateways == nil {
 		return nil
@@ -124,7 +125,7 @@ func (d deployment) fromPeers(ctx context.Context, ask func(context.Context) err
 	return false, err
 }
 
-// adminURL returns admin.Listener.URL of a gateway. Earlier releases fail it.
+// adminURL asks another gateway for the URL of its admin listener. Gateways of earlier releases return an error.
 const adminURL peer.Method[struct{}, string] = "console.URL"
 
 // linkTimeout is how long a page waits for what it needs only for a link.

@@ -147,7 +147,7 @@ func (gp groupPages) offsets(ctx context.Context, r *http.Request, p *groupPage,
 	e := newEnds(gp.store, byEnds)
 	load := func(rows []offsetRow) error { return loadEnds(ctx, e, rows) }
 	if p.Offsets, err = sortedPage(rows, offsetColumns, p.OffsetSort, p.OffsetPager, byEnds, load); err == nil {
-		err = load(rows) // for the total; the rows of the page came first, in case of the limit
+		err = load(rows) // the total needs all rows; the visible ones were loaded first, so that the limit on bounds omits others
 	}
 	if err != nil {
 		return err

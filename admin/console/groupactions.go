@@ -160,8 +160,8 @@ func (ga groupActions) planReset(ctx context.Context, chosen []offsetRow, target
 	return target.Plan(partitions)
 }
 
-// loadSkip plans a reset past the one record that the URL names. It does so for a group with members
-// too, so that the user sees what stopping them is for.
+// loadSkip plans a reset to just after the record that the URL names. A group with members cannot be reset, but it
+// gets a preview too, so that the user sees the effect before stopping the members.
 func (ga groupActions) loadSkip(ctx context.Context, r *http.Request, p *actionPage) error {
 	if err := ga.loadGroup(ctx, r, p); err != nil {
 		return err
@@ -176,7 +176,7 @@ func (ga groupActions) loadSkip(ctx context.Context, r *http.Request, p *actionP
 	return nil
 }
 
-// Skipped describes the preview of a skip.
+// Skipped returns the offset that a skip is for, and the number of unread offsets before it that are skipped too.
 func (p resetPlan) Skipped() (s struct{ Offset, Others int64 }) {
 	step := p.Rows[0]
 	s.Offset = step.New - 1

@@ -10,7 +10,7 @@ import (
 // openable has the permissions that decide which links a page shows.
 type openable struct{ cluster, quotas, messages, schemas, actions bool }
 
-// openableBy takes the topic that a page is about, if any.
+// openableBy returns the links that the user of ctx may open. topic is the topic that the page is about, or "".
 func openableBy(ctx context.Context, topic string) openable {
 	return openable{
 		cluster: mayDescribeCluster(ctx), quotas: viewer.May(ctx, describeConfigs, security.Cluster),

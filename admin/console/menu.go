@@ -15,13 +15,15 @@ import (
 // menuItem is what pages know of an action.
 type menuItem struct {
 	Path, Title string
-	// On is what the URL names, and the view that links to the action: topics, topic or group.
+	// On is the view that links to the action: "topics", "topic" or "group". For the last two, the action's URL
+	// names the topic or the group.
 	On string
-	// op is the permission without which the link is hidden. It is ofRecord if a record's page
-	// has the link instead.
+	// op is the ACL operation that a user needs in order to see the link, or ofRecord.
 	op kmsg.ACLOperation
 }
 
+// ofRecord is the op of an action on one record. The menus leave such an action out, because the record's page links
+// to it and checks the permissions; see messagePage.linkActions.
 const ofRecord = kmsg.ACLOperationUnknown
 
 // Destructive reports whether the action deletes data.
@@ -30,7 +32,7 @@ func (m menuItem) Destructive() bool { return m.op == kmsg.ACLOperationDelete }
 // actionMenu lets pages link to actions. It cannot perform them.
 type actionMenu struct {
 	reasonsOff func() []string
-	protected  func(backend.Topic) bool // may be nil
+	protected  func(backend.Topic) bool // whether a topic belongs to the schema registry; may be nil
 	items      []menuItem
 }
 

@@ -79,6 +79,7 @@ func (p *messagePage) linkActions(ctx context.Context, e browse.Entry, protected
 	}
 }
 
+// namesRecord returns an error unless the request is valid, and names one partition and an offset.
 func (q messageRequest) namesRecord() error {
 	if q.invalid != nil || len(q.partitions) != 1 || q.start != atOffset {
 		return &missing{"The URL does not name a valid partition, offset and format."}

@@ -32,8 +32,8 @@ const (
 // messageQuery is the query string of the message browser.
 type messageQuery struct {
 	partitions []int32
-	// sweeping is set if partitions is one of the ranges in which a search covers a topic that has
-	// too many to merge.
+	// A search covers a topic with more than maxMerged partitions in ranges of partitions, one after the other.
+	// sweeping is set for such a search, and partitions is then the current range.
 	sweeping bool
 	// earlier is what the previous steps of a search have done.
 	earlier searchTotals
@@ -109,7 +109,8 @@ func parseFormat(values url.Values) (payload.Format, error) {
 	return payload.Format(format), nil
 }
 
-// parsePartitions returns all partitions for an empty text, or the first if there are too many.
+// parsePartitions returns the one partition that text names. An empty text selects all partitions, or only partition
+// 0 if the topic has more than maxMerged.
 func parsePartitions(text string, t backend.Topic) ([]int32, error) {
 	if strings.TrimSpace(text) == "" {
 		all := []int32{0}
@@ -166,6 +167,7 @@ func parseOffset(text string) (int64, error) {
 	return offset, nil
 }
 
+// parsePositions parses one offset for each partition, with dots between them, such as 17.0.42.
 func parsePositions(text string, partitions int) ([]int64, error) {
 	var positions []int64
 	for field := range strings.SplitSeq(text, ".") {

@@ -39,7 +39,7 @@ type field struct {
 	Null bool
 	// Shown of the field's Size bytes are rendered.
 	Shown, Size int
-	// Schema is set if the field is shown decoded, and Undecoded if it should have been.
+	// Schema names the schema with which the field was decoded. Undecoded is the reason if decoding has failed.
 	Schema, Undecoded string
 	SchemaLink        string
 	// Preview is set for the key and the value.

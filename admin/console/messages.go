@@ -54,8 +54,8 @@ type messagesPage struct {
 	Older, Newer    string          // links; empty at the ends
 	Search          *searchProgress // nil without a search
 
-	// Follow links to the records that arrive after this page, if it has the newest ones. Such a
-	// page leaves out the Skipped offsets before its own records.
+	// Follow is set if the page has the newest records. It is the link that the browser polls for later ones. If
+	// more have arrived than one poll returns, the response has the newest, and Skipped counts the offsets left out.
 	Follow  string
 	Skipped int64
 }

@@ -21,8 +21,8 @@ const (
 // Counter counts requests per API. [dispatch.Dispatcher] implements it.
 type Counter interface{ Counts() []dispatch.Count }
 
-// Mix keeps the request counts of the last five minutes. Its memory is bounded by
-// the number of APIs.
+// Mix keeps the request counts of each API for the last five minutes, from which the console computes request rates.
+// Its memory is bounded by the number of APIs.
 type Mix struct {
 	counter Counter
 	now     func() time.Time

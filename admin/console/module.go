@@ -128,7 +128,8 @@ func (s secured) policy() policy {
 	return policy{setting: s.Admin.SensitivePages, actions: s.Admin.Actions, Facts: s.Exposure.Facts(address, s.Admin.BasicAuth)}
 }
 
-// actions also serves the consoles of other gateways, whatever this one's settings are.
+// actions returns the console's actions. With several active gateways, it also makes this gateway serve the requests
+// that other consoles forward, even if its own actions are off.
 func (s secured) actions(lc fx.Lifecycle, t *dispatch.Table, d *dispatch.Dispatcher, r scaleout.Roles, opt optional) Actions {
 	if opt.Budget == nil {
 		return Actions{}

@@ -66,7 +66,7 @@ type overviewPage struct {
 	led                     map[int32]int
 	Topics                  int
 	Partitions              int64
-	// Away is the reason why the store is unavailable, or "".
+	// Away is the reason why the store is unavailable, or "" if it has responded.
 	Away       string
 	States     []stateCount
 	Groups     int
@@ -75,7 +75,8 @@ type overviewPage struct {
 	Rebalances uint64
 	// Requests is the rate of all APIs over the last minute, the period of the other rates.
 	Requests float64
-	// Problems is valid if Checked is set. Unlisted has the gateways whose problems are unknown.
+	// Checked is set if the page has asked for problems. Problems has those that were found, and Unlisted has an
+	// entry for each gateway whose problems are unknown.
 	Problems []problem.Problem
 	Unlisted []problem.Problem
 	Checked  bool
@@ -191,7 +192,8 @@ func (op overviewPages) overview(ctx context.Context, r *http.Request) (any, err
 	return p, nil
 }
 
-// fromStore adds the store's data, including groups that only have offsets.
+// fromStore adds the store's data to p. Once it has listed the groups, it replaces the counts in groups with its
+// own, which include the groups that only have committed offsets.
 func (op overviewPages) fromStore(ctx context.Context, p *overviewPage, groups map[coordinator.State]int) (err error) {
 	p.ClusterID, err = op.store.ClusterID(ctx)
 	if err != nil {

@@ -25,7 +25,8 @@ type recordActions struct {
 	registry *schemas.Registry // may be nil
 }
 
-// loadProduce fills the form with the record that the URL names in the topic source, if it has one.
+// loadProduce loads the form for producing a record, and the topic's schemas. If the URL has the parameter source,
+// the form is prefilled from the record at the URL's partition and offset in that source topic.
 func (ra recordActions) loadProduce(ctx context.Context, r *http.Request, p *actionPage) (err error) {
 	if err := p.findTopic(ctx, ra.store); err != nil {
 		return err
@@ -109,8 +110,8 @@ func (p *actionPage) produce(ctx context.Context, client kmsg.Requestor) error {
 	return p.send(ctx, client, &r, -1)
 }
 
-// send writes a record to p.Topic. If the form names no partition, it goes to the given one, unless
-// that is negative.
+// send produces a record to p.Topic. The partition is the one in the form. If the form has none, it is the argument
+// partition. If that is negative too, the partitioner chooses.
 func (p *actionPage) send(ctx context.Context, client kmsg.Requestor, r *record.Record, partition int32) error {
 	t := p.Topic
 	switch typed, err := p.number("partition"); {

@@ -23,7 +23,7 @@ type recordReader struct {
 	leaders   *browse.Leaders   // nil if this gateway is the only active one
 	registry  *schemas.Registry // nil: records are not decoded
 	log       *zap.Logger       // may be nil
-	slots     semaphore         // for all that reads records
+	slots     semaphore         // limits the pages and actions that read records
 }
 
 // messageRequest looks up the topic that a request names, and parses the other parameters.
@@ -39,7 +39,8 @@ func (rr recordReader) messageRequest(ctx context.Context, values url.Values) (q
 	return q, nil
 }
 
-// browse reads one page. It plans the page again if retention has meanwhile deleted its start.
+// browse reads the page of records that plan describes. Retention may delete the page's first offset between the
+// plan and the read. browse then calls plan again, for up to three attempts.
 func (rr recordReader) browse(ctx context.Context, t backend.Topic, plan func() (browse.Query, error)) (q browse.Query, page browse.Page, err error) {
 	if rr.sensitive.Fetch == nil {
 		return q, page, &missing{"This gateway does not serve the Fetch API, so records cannot be read."}

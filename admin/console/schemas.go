@@ -11,9 +11,11 @@ import (
 	"github.com/iggykafka/gateway/internal/schemas/registryaddress"
 )
 
+// This file connects the console to a schema registry, and limits how long a page waits for schemas.
+
 const (
-	// schemaWait is how long a page waits for one schema, and decodeTimeout how long it decodes
-	// records in all. Both leave time to show the records raw within pageTimeout.
+	// schemaWait is how long a page waits for one schema. decodeTimeout is the time after the request's arrival at
+	// which a page stops decoding records. Both leave time to show the raw records within pageTimeout.
 	schemaWait    = 2 * time.Second
 	decodeTimeout = 3500 * time.Millisecond
 	// registryTimeout bounds a request to the registry, which may outlive the page.
@@ -38,7 +40,8 @@ func openRegistry(config admin.Config, builtin *schemas.Local) (*schemas.Registr
 	return registry, nil
 }
 
-// pageStart returns when the request arrived, which may be long before it got a slot.
+// pageStart returns when the page's HTTP request arrived. ctx must be a builder's context, whose deadline is
+// pageTimeout after that arrival. The time since then includes any wait for a slot.
 func pageStart(ctx context.Context) time.Time {
 	deadline, _ := ctx.Deadline()
 	return deadline.Add(-pageTimeout)

@@ -10,8 +10,11 @@ import (
 	"github.com/iggykafka/gateway/internal/util/parse"
 )
 
+// This file has the search of the message browser. A search runs in steps: each page searches for a limited time,
+// and links to the next step. The link carries the position and the totals so far.
+
 const (
-	// searchTime is how long one page of a search starts further batches.
+	// searchTime is the time after the request's arrival at which a step of a search starts no further batch.
 	searchTime = 2500 * time.Millisecond
 	// maxSearchText is in bytes.
 	maxSearchText = 1000
@@ -36,17 +39,17 @@ func parseSearch(values url.Values) (browse.Search, error) {
 // searchTotals counts what a search has found, and the offsets that it has searched.
 type searchTotals struct{ Matches, Searched int64 }
 
-// searchProgress says how a search was read, and how far it has got.
+// searchProgress is what a page shows about a search: its text, how far it has got, and how to continue.
 type searchProgress struct {
 	browse.Search
 	// Step is the part of this page. Overall includes the previous steps, and is nil in the first.
 	Step    searchTotals
 	Overall *searchTotals
-	// Remaining offsets lie between this page and the end of its partitions, after which the search
-	// has MorePartitions to cover.
+	// Remaining counts the offsets that are still to be searched in the page's partitions. MorePartitions counts the
+	// partitions in the later ranges, if the topic is searched in ranges.
 	Remaining      int64
 	MorePartitions int32
-	// Passed is the share of the whole search that is behind it, from 0 to 1.
+	// Passed is the fraction of the whole search that is done, from 0 to 1.
 	Passed    float64
 	Direction string // older or newer
 	Continue  string // link; empty at the end

@@ -54,7 +54,7 @@ type offPage struct {
 	Authenticated bool
 }
 
-// recordContents is how the pages that are off name records.
+// recordContents names records in the message of a page that is off.
 const recordContents = "Record contents"
 
 func (s Sensitive) reasonsOff() []string {

@@ -28,14 +28,14 @@ type sourceRecord struct {
 	editable
 }
 
-// editable is a record as far as a form can hold it.
+// editable is a stored record, split into the text that a form can hold and the parts that it cannot.
 type editable struct {
 	key, value, headers string
 	// schema is set if the value is decoded.
 	schema schemas.Schema
-	// ValueNote says what the form lacks of the value.
+	// ValueNote warns the user if the form does not hold the value exactly, or not at all.
 	ValueNote string
-	// KeptKey and KeptHeaders are not text, and are copied around the form.
+	// KeptKey and KeptHeaders cannot be edited as text. They bypass the form, and are copied from the stored record.
 	KeptKey     []byte
 	KeptHeaders []browse.Header
 }
@@ -46,7 +46,8 @@ func (e editable) Decoded() bool { return e.schema.Type != "" }
 // KeepsKey reports whether an empty field stands for the record's own key.
 func (e editable) KeepsKey() bool { return e.KeptKey != nil }
 
-// readSource reads the record at the URL's partition and offset. It needs all that a record's page needs.
+// readSource reads the record at the URL's partition and offset. The user needs the same permissions as for the
+// record's own page.
 func (ra recordActions) readSource(ctx context.Context, r *http.Request, topic string) (*sourceRecord, error) {
 	values := url.Values{"name": {topic}, "partition": r.URL.Query()["partition"], "offset": r.URL.Query()["offset"]}
 	e, err := ra.records.readWhole(ctx, values)
@@ -89,7 +90,7 @@ func (ra recordActions) makeEditable(ctx context.Context, s *sourceRecord) {
 		name, value := string(h.Name.Data), string(h.Value.Data)
 		survives := h.Value.Data != nil && !strings.Contains(name, ":") && name == strings.TrimSpace(name) && value == strings.TrimSpace(value)
 		switch line := name + ": " + value; {
-		case name == schemas.ValueHeader: // consumers would prefer it to the new value's schema
+		case name == schemas.ValueHeader: // dropped, because consumers would use it instead of the new value's schema
 		case survives && name != schemas.KeyHeader && isText([]byte(line), "") && lines.Len()+len(line) < maxEditable:
 			lines.WriteString(line + "\n")
 		default:
@@ -121,7 +122,8 @@ func (ra recordActions) makeEditable(ctx context.Context, s *sourceRecord) {
 	}
 }
 
-// isText reports whether a form can show data. Of the control characters, it may have the allowed ones.
+// isText reports whether a form can show data: it is UTF-8, is not too long, and has no control characters except
+// those in allowed.
 func isText(data []byte, allowed string) bool {
 	return len(data) <= maxEditable && utf8.Valid(data) &&
 		!strings.ContainsFunc(string(data), func(r rune) bool { return unicode.IsControl(r) && !strings.ContainsRune(allowed, r) })

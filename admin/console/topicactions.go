@@ -17,7 +17,8 @@ import (
 	"github.com/iggykafka/gateway/internal/util/parse"
 )
 
-// requestMillis is the timeout in a request. It leaves time for the response that reports it.
+// requestMillis is the timeout field of an action's Kafka request. It is shorter than the action's own timeout, so
+// that a response that reports a timeout still arrives.
 const requestMillis = int32((userclient.Timeout - 5*time.Second) / time.Millisecond)
 
 // topicActions loads the forms that create, change and delete topics.
@@ -38,7 +39,7 @@ func (p *actionPage) findTopic(ctx context.Context, store Store) (err error) {
 	return err
 }
 
-// number parses a field that is not negative. An empty one is −1.
+// number parses a form field as a non-negative number. It returns −1 for an empty field.
 func (p *actionPage) number(field string) (int32, error) {
 	text := strings.TrimSpace(p.Form.Get(field))
 	if text == "" {
@@ -117,7 +118,8 @@ func (p *actionPage) deleteTopic(ctx context.Context, client kmsg.Requestor) err
 	return resultOf(resp.Topics, func(t kmsg.DeleteTopicsResponseTopic) (int16, *string) { return t.ErrorCode, t.ErrorMessage })
 }
 
-// loadEmpty groups the topic's partitions by their leader, because only that deletes their records.
+// loadEmpty loads the form that empties a topic. It groups the partitions by their leader, because only a
+// partition's leader can delete its records.
 func (ta topicActions) loadEmpty(ctx context.Context, r *http.Request, p *actionPage) error {
 	err := ta.loadTopic(ctx, r, p)
 	if !p.Submitted && r.URL.Query().Has(emptied) {

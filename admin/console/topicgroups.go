@@ -11,8 +11,8 @@ import (
 
 // topicGroups are the groups on the page of a topic, with their lag in the whole topic.
 type topicGroups struct {
-	// Groups have committed on the partitions shown, or are share groups of the topic. Only Asked
-	// of AllGroups groups were checked.
+	// Groups have committed on the partitions shown, or are share groups of the topic. A page checks a limited
+	// number of groups: Asked is how many it has checked, and AllGroups how many there are.
 	Groups           []groupRow
 	GroupSort        sorting
 	MoreGroups       int // found, and not listed
@@ -23,6 +23,7 @@ type topicGroups struct {
 	SharesElsewhere bool
 }
 
+// groupsOf finds the groups that consume a topic, and sums up the lag of each. shown are the partitions on the page.
 func (tp topicPages) groupsOf(ctx context.Context, e *ends, t backend.Topic, shown []backend.Partition) (g topicGroups, err error) {
 	if tp.groups.shares != nil && tp.deployment.gateways != nil {
 		m := tp.deployment.gateways.Membership()

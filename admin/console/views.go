@@ -40,7 +40,8 @@ type views struct {
 	now func() time.Time
 
 	mu sync.Mutex
-	// parsed has templates for each combination of permissions that has been seen, by view.
+	// parsed has the templates by view. The template functions depend on which links the user may open, so the
+	// templates are parsed once for each combination of permissions that has been seen.
 	parsed map[openable]map[string]*template.Template
 }
 

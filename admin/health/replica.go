@@ -8,7 +8,7 @@ import (
 )
 
 // replica serves the status of a gateway with replica.source as JSON, with 503 if it is unhealthy.
-// It is apart from readiness, because a replica must serve when its source is lost. r may be nil.
+// It is separate from /readyz, because a replica must stay ready when its source is lost. r may be nil.
 func replica(r replicastatus.Reporter) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, req *http.Request) {
 		var status *replicastatus.Status

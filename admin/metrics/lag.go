@@ -19,6 +19,9 @@ import (
 	"github.com/iggykafka/gateway/internal/util/escape"
 )
 
+// This file scans the store for consumer lag and for the counts of topics and partitions, and encodes the lag
+// metrics.
+
 // maxName is the longest group name that is shown as a label, in bytes. Kafka
 // lets a client choose one of 32 KiB.
 const maxName = 256
@@ -98,7 +101,7 @@ func (s shares) list(ctx context.Context) (ids []string, err error) {
 	if s.partitions == nil {
 		return nil, nil
 	}
-	// While groups load, a list waits. It is not needed as long as no share group has state.
+	// Listing groups waits while the coordinator loads them, so skip the list if no share group has stored state.
 	if stored, err := s.partitions.Groups(ctx); len(stored) == 0 || err != nil {
 		return nil, err
 	}

@@ -14,7 +14,7 @@ import (
 // orderTimeout limits the list of groups, and the search for their latest commits, to leave most of a scan's time for the lags.
 const orderTimeout = storeTimeout / 10
 
-// inUse is later than any commit.
+// inUse stands for the time of last use of a group that has members now. It is later than any commit.
 var inUse = time.Date(9999, time.January, 1, 0, 0, 0, 0, time.UTC)
 
 // types returns the types of the groups that have members, by group.
@@ -55,8 +55,9 @@ func (u *use) latest() time.Time {
 	return u.hadMembers
 }
 
-// order takes the sorted names of all groups, and the live ones. It returns the groups with members
-// first, and then the others by their latest use. A group that no scan has read yet counts as the oldest.
+// order sorts groups by how recently they were used: first those with members, then the others by their latest
+// commit or member. A group that no scan has read yet counts as the oldest. groups must be sorted by name, and live
+// has the groups with members as its keys.
 func (r *recency) order(ctx context.Context, s store, live map[string]string, groups []string) []string {
 	uses := r.keepOnly(groups)
 	r.readCommits(ctx, s, uses)

@@ -101,8 +101,10 @@ func (s *lagScan) collect(ctx context.Context, groups []string, seriesOf func(gr
 	return all, unreachable
 }
 
-// reader returns a function that computes the series of one of the groups from its positions. With
-// several gateways, it first asks all leaders at once for the bounds that fit within the limit.
+// reader returns a function that computes the series of one of the groups from its positions.
+//
+// With several gateways, the bounds of partitions come from their leaders. reader then first reads the positions of
+// as many groups as fit within the limit on series, and asks all leaders at once for those bounds.
 func (s *lagScan) reader(ctx context.Context, groups []string, positionsOf func(group string) (positions, error)) func(string) ([]series, error) {
 	prefetched, unknown, left := map[string]positions{}, map[backend.Partition]bool{}, s.maxSeries
 	for i := 0; s.gateways != nil && i < len(groups) && left >= 0; i++ {
@@ -111,7 +113,7 @@ func (s *lagScan) reader(ctx context.Context, groups []string, positionsOf func(
 		}
 		found, err := positionsOf(groups[i])
 		if err != nil {
-			break // the group's turn reports it
+			break // the returned function tries this group again, and reports the error
 		}
 		prefetched[groups[i]], left = found, left-len(found)
 		for p := range found {
@@ -163,7 +165,7 @@ func (s *lagScan) boundsOf(ctx context.Context, p backend.Partition) survey.Boun
 	b, known := s.bounds[p]
 	switch {
 	case known:
-	case s.gateways != nil: // beyond the limit, so no leader was asked
+	case s.gateways != nil: // askLeaders did not cover this partition, because it is beyond the limit
 		b.Err = backend.ErrUnavailable
 	case ctx.Err() != nil:
 		b.Err = ctx.Err()

@@ -95,8 +95,8 @@ func (s *stored) lags() lags {
 	return s.last.lags
 }
 
-// look returns the cached scan, or runs a new one. It returns false if the
-// store is not running.
+// look returns the cached scan, or runs a new one if that is older than the interval. It also returns how many scans
+// have failed so far, and false if the store is not running.
 func (s *stored) look() (found, int, bool) {
 	ctx, leave, ok := s.gate.Enter(context.Background())
 	if !ok {

@@ -121,12 +121,13 @@ func Read(ctx context.Context, fetcher Fetcher, q Query) (Page, error) {
 	return page, nil
 }
 
-// precedes reports whether the entry of a higher partition is read before that of a lower one.
-// Both directions break ties in a way that gives the same order.
+// precedes decides the order of a merge. Given the next entries of two partitions, it reports whether the entry of
+// the partition with the higher index is read first. Ties are broken so that both directions give the same order.
 func (q *Query) precedes(higher, lower *Entry) bool {
 	switch {
 	case higher.unfetched() || lower.unfetched():
-		// It has no timestamp. As the oldest entry, it would hold back the rest of its partition.
+		// An unfetched entry has no timestamp, and is read first. If it counted as the oldest entry, it would hold
+		// back the rest of its partition.
 		return !lower.unfetched()
 	case q.Backward:
 		return higher.Timestamp >= lower.Timestamp
@@ -139,8 +140,8 @@ type budget struct {
 	bytes, fetches int
 	maxBytes       int
 	until          time.Time // zero: no limit
-	// advanced is set once a cursor has got past an offset. Until then the page continues
-	// whatever it costs, or its successor would be the same page.
+	// advanced is set once a cursor has got past an offset. Until then the page ignores its limits, because the next
+	// page would otherwise start at the same positions and never get further.
 	advanced bool
 }
 

@@ -24,9 +24,11 @@ type cursor struct {
 
 	batches []record.Batch // fetched and not yet decoded, in reading order
 	entries []Entry        // decoded and not yet on the page, in reading order
-	// decoded is the position after the entries, and fetched the position after the batches.
+	// decoded is what Position becomes once all entries have been popped. fetched is what it becomes once all
+	// batches have been consumed too.
 	decoded, fetched int64
-	window           int64
+	// window is the number of offsets that the next backward fetch tries to cover.
+	window int64
 }
 
 func newCursor(fetcher Fetcher, q *Query, p Partition, spent *budget, fields *contents) *cursor {
@@ -52,8 +54,8 @@ func (c *cursor) pop() Entry {
 
 // fill reads until the cursor has an entry, is done, or has exhausted the page's budget.
 //
-// A batch is decoded only up to the length of a page. If its entries have run out while the
-// page still has room, it was therefore decoded whole.
+// A batch yields at most one page's worth of entries. Read calls fill only while the page has room, so if a batch's
+// entries have run out, none of its records was left out, and the position can move past it.
 func (c *cursor) fill(ctx context.Context) (err error) {
 	for err == nil && len(c.entries) == 0 {
 		if len(c.batches) == 0 {
@@ -100,6 +102,8 @@ func (c *cursor) fetchForward(ctx context.Context) error {
 	return err
 }
 
+// fetchBackward fetches the window of offsets below the position. If the response does not reach the position, or a
+// window of several offsets is unreadable, it only narrows the window, and fill calls it again.
 func (c *cursor) fetchBackward(ctx context.Context) error {
 	from := max(c.Position-c.window, c.Start)
 	batches, next, err := c.fetch(ctx, from, c.Position)

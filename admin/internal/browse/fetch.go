@@ -17,7 +17,7 @@ import (
 	"github.com/iggykafka/gateway/internal/scaleout/peer"
 )
 
-// fetchVersion is the last version that names topics, and so needs no lookup in a plugin.
+// fetchVersion is the last version of Fetch that identifies topics by name, so a plugin need not look up a topic ID.
 const fetchVersion = 12
 
 // ErrRefused reports a Fetch response with an error that a retry will not cure.

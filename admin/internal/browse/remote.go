@@ -16,8 +16,9 @@ import (
 
 const (
 	remoteFetch peer.Method[request, response] = "console.Fetch"
-	// remoteUserFetch is a method of its own, so that a gateway of an earlier release fails it.
-	// That gateway would ignore a new field, and filter the records for an anonymous consumer.
+	// remoteUserFetch fetches as an authenticated user. It is a separate method, so that a gateway of an earlier
+	// release returns an error. If the user were a new field of remoteFetch, that gateway would ignore it, and
+	// filter the records as for an anonymous consumer.
 	remoteUserFetch peer.Method[userRequest, response] = "console.FetchAsUser"
 )
 
@@ -33,7 +34,8 @@ type userRequest struct {
 // and plugins serve the request, as they would a client's.
 type Leaders struct{ router scaleout.Router }
 
-// NewLeaders also serves the consumers of other gateways with a Fetch handler.
+// NewLeaders returns the Leaders of this gateway. It also registers with peers, so that fetch serves the requests
+// that the consoles of other gateways send here.
 func NewLeaders(r scaleout.Roles, peers *peer.Node, fetch handler.Handler, policy viewer.Policy) *Leaders {
 	remoteUserFetch.Handle(peers, func(ctx context.Context, req userRequest) (response, error) {
 		return req.Request.serve(policy.With(ctx, req.Who), fetch), nil

@@ -141,6 +141,8 @@ func timeNotes(times []schemas.Time, limit int) payload.Notes {
 // maxEscaping is how deeply JSON may be nested in JSON strings for a search to see through it.
 const maxEscaping = 3
 
+// in reports whether text contains the needle, as it is or after up to maxEscaping rounds of removing JSON's
+// escapes.
 func (c *contents) in(text []byte) bool {
 	for level := 0; !bytes.Contains(bytes.ToLower(text), c.needle); level++ {
 		plain := payload.UnescapeJSON(text)

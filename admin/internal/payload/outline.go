@@ -10,8 +10,8 @@ import (
 const (
 	// maxDepth is how many levels of JSON can be folded.
 	maxDepth = 24
-	// A text may have minLines lines, and one more for every bytesPerLine bytes. Each line costs
-	// a page far more than its bytes do.
+	// The outline of a text may have minLines lines, and one more for every bytesPerLine bytes of the text. Lines
+	// are limited because the markup of a line costs a page far more than its text does.
 	minLines     = 200
 	bytesPerLine = 16
 )

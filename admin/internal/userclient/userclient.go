@@ -36,7 +36,8 @@ type Client struct {
 	leaders *scaleout.Router // nil if this gateway is the only active one
 
 	mu sync.Mutex
-	// mutedUntil does for a throttled user what the server does for a connection.
+	// mutedUntil has the time until which each throttled user's requests are refused. It takes the place of the
+	// server's muting of a throttled connection.
 	mutedUntil map[security.Principal]time.Time
 }
 
@@ -57,11 +58,12 @@ type (
 	}
 )
 
-// remoteRequest is failed by earlier releases.
+// remoteRequest has another gateway dispatch a request. Gateways of earlier releases return an error.
 const remoteRequest peer.Method[request, response] = "console.Request"
 
-// Join makes the client heed [ToLeaderOf], and serves the clients of other
-// gateways. The dispatcher itself forwards topic changes, and only the controller shows groups.
+// Join connects the client to the other active gateways. It then sends the requests of a [ToLeaderOf] context to the
+// partition's leader, and serves such requests from other gateways. No other request needs routing: the dispatcher
+// itself forwards topic changes, and only the controller's console shows groups.
 func (c *Client) Join(r scaleout.Roles, peers *peer.Node) {
 	remoteRequest.Handle(peers, func(ctx context.Context, req request) (response, error) { return c.serve(ctx, req), nil })
 	c.leaders = &scaleout.Router{Roles: r, Peers: peers, Timeout: Timeout, Wait: scaleout.MoveTime}
@@ -118,7 +120,7 @@ func (c *Client) serve(ctx context.Context, req request) response {
 	return response{frame, from.Throttled()}
 }
 
-// mute holds a user back for at least d, and returns for how long it is held back.
+// mute refuses a user's requests for at least d from now, and returns the time that remains. With 0, it only asks.
 func (c *Client) mute(user security.Principal, d time.Duration) time.Duration {
 	c.mu.Lock()
 	defer c.mu.Unlock()
