@@ -8,8 +8,8 @@ import (
 	"github.com/iggykafka/gateway/security/authorizer"
 )
 
-// checkAdvertised returns a line for each listener whose way of finding its advertised address
-// conflicts with another section. The server checks the rest.
+// checkAdvertised rejects a listener that finds its advertised address at run time, if that conflicts with another
+// section of the configuration. The error has a line for each such listener. The server checks the rest.
 func (c Config) checkAdvertised() (err error) {
 	for _, l := range c.Server.All() {
 		var conflict string

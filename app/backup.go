@@ -19,6 +19,8 @@ import (
 	"github.com/iggykafka/gateway/internal/storage/archive"
 )
 
+// This file has the command "storage backup". Package backup gets the archive from the running gateway.
+
 func backupCommand(ctx context.Context, flags *configFlags) *cobra.Command {
 	return flags.command(&cobra.Command{
 		Use: "backup FILE", Short: "Save a running gateway's whole store, as it is at one instant", Args: archiveArgument,
@@ -37,7 +39,8 @@ func archiveArgument(c *cobra.Command, args []string) error {
 	return command.NoArgs(c, args[1:])
 }
 
-// requireBackups is requireEmbedded with advice for the project's other backends.
+// requireBackups returns an error unless the backend is the embedded store, which alone has backups. For the other
+// built-in backends, the error says what to do instead.
 func (l loaded) requireBackups(action string) error {
 	err := l.requireEmbedded(action)
 	switch chosen.Choice(l.Storage.Backend) {
@@ -49,8 +52,10 @@ func (l loaded) requireBackups(action string) error {
 	return err
 }
 
+// backUp writes the archive to a file, or to standard output if file is "-".
 func (p program) backUp(ctx context.Context, l loaded, file string) error {
-	if file == "-" && sameFile(p.out, p.err) { // as under nohup, where a message would become part of the archive
+	// If both streams go to one file, as under nohup, a message would become part of the archive.
+	if file == "-" && sameFile(p.out, p.err) {
 		p.err = io.Discard
 	}
 	progress := terminal.StartProgress(p.err, "backing up")
@@ -63,7 +68,7 @@ func (p program) backUp(ctx context.Context, l loaded, file string) error {
 	if file == "-" && terminal.Is(p.out) {
 		return errors.New("standard output is a terminal: name a FILE, or redirect the output; with docker exec and kubectl exec, leave out -t")
 	}
-	p.onHangup(func() {}) // a terminal that closes then interrupts the backup, which removes its file
+	p.onHangup(func() {})
 	var size int64
 	request := backup.Request{Dir: l.Storage.Dir, Stall: stall, Progress: func(written, total int64) {
 		size = written

@@ -13,8 +13,8 @@ import (
 	"github.com/iggykafka/gateway/internal/util/smallfile"
 )
 
-// certificateNames checks that each listener's certificate is for the host that it advertises. A
-// mismatch is only a warning, because clients may not verify names, or see a proxy's certificate.
+// certificateNames checks that each listener's certificate is valid for the host that the listener advertises. A
+// mismatch is only a warning, because clients may not verify names, or may see a proxy's certificate instead.
 func certificateNames(listeners []doctor.Listener) (findings doctor.Report) {
 	add := func(status doctor.Status, text, remedy string) {
 		findings = append(findings, doctor.Finding{Check: "certificate", Status: status, Text: text, Remedy: remedy})

@@ -113,13 +113,14 @@ func (l *loaded) checkPorts(r *config.Report) {
 	if l.ScaleOut.Enabled {
 		check("scale_out.", l.ScaleOut.Listen, "the listener for gateways")
 	}
-	if l.origin["registry.listen"] != devOrigin { // that default gives way
+	// Development mode may have set a default for registry.listen. A conflict with that default is no error.
+	if l.origin["registry.listen"] != devOrigin {
 		check("registry.", l.Registry.Listen, "the schema registry")
 	}
 }
 
-// checkValidationRegistry reports schema validation that has no registry. The plugin's own section
-// cannot tell, because the built-in registry is configured in another.
+// checkValidationRegistry rejects a configuration in which the plugin schemaregistry has topics to validate, but no
+// registry. The plugin cannot check that itself, because the built-in registry is configured in another section.
 func (l *loaded) checkValidationRegistry(keys []config.Key, r *config.Report) {
 	const url, topics = "plugins.schemaregistry.url", "plugins.schemaregistry.topics"
 	has := func(name string, values ...string) bool {

@@ -243,7 +243,7 @@ func (c Config) memoryRemedy(available uint64) string {
 		return moreMemory + ": production needs at least 1 GiB"
 	}
 	total := int64(available/memoryFactor) / step * step // #nosec G115 -- a third fits
-	// Groups keep a fifth, or more if requests do not need the rest.
+	// Groups get a fifth of the total, or more if requests do not need the rest, but never more than they have now.
 	groups := min(c.Groups.MemoryBudget, max(total/5/step*step, total-c.Server.MemoryBudget))
 	groupsMiB := max(groups/mib, 1)
 	requestsMiB := total/mib - groupsMiB

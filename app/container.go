@@ -26,8 +26,9 @@ import (
 // This file deals with what commonly goes wrong in a container: mapped ports, mounted files, and the
 // owners and contents of volumes.
 
-// localGateway returns the address of the gateway that the environment configures, or "". It prefers
-// the commands' usual address, and then a listener that needs no credentials.
+// localGateway returns the address of the gateway that the KAFKA_GATEWAY_ variables configure, or "" if they
+// configure none. Client commands in the gateway's container use it to find the gateway. Among several listeners, it
+// prefers the commands' default address, and then a plaintext listener.
 func (p program) localGateway() string {
 	if !slices.ContainsFunc(p.environ, func(variable string) bool { return strings.HasPrefix(variable, config.EnvPrefix) }) {
 		return ""
@@ -66,7 +67,8 @@ func (c Config) servesAnyone() bool {
 	})
 }
 
-// containerMistakes warns of a configuration that lacks what the image's own file sets.
+// containerMistakes warns about settings that do not work in the gateway's container: listeners only on loopback,
+// and data outside the volume. The image's own file sets both correctly, but a mounted file replaces it.
 func (l loaded) containerMistakes(environ []string) (findings doctor.Report) {
 	volume := config.Getenv(environ, container.VolumeVar)
 	if volume == "" {
@@ -123,7 +125,8 @@ func (l loaded) kafkaData(environ []string) doctor.Report {
 	return nil
 }
 
-// explainOwner adds the users and the cure to an error about the permissions of storage.dir.
+// explainOwner extends an error about the permissions of storage.dir. It adds the user that the gateway runs as, the
+// user that owns the path, and the remedy. It returns any other error as it is.
 func (l loaded) explainOwner(err error, environ []string) error {
 	dir := l.dataDir()
 	if dir == "" || !errors.Is(err, fs.ErrPermission) || !strings.Contains(err.Error(), "storage.dir") {
@@ -148,7 +151,7 @@ func (l loaded) explainOwner(err error, environ []string) error {
 		cure = "run: sudo " + cure
 	case dir == volume || container.OnVolume(dir):
 		cure = "run: docker run --rm --volumes-from CONTAINER busybox " + cure
-	default: // no other container can change this one's own files
+	default: // the directory is in the container's own file system, which another container cannot change
 		cure = "it is on no volume, so set KAFKA_GATEWAY_STORAGE__DIR=/var/lib/kafka-gateway/data"
 	}
 	return fmt.Errorf("%w\nthe gateway runs as user %d, and %s belongs to user %d; %s", err, os.Geteuid(), denied, owner, cure)
@@ -157,7 +160,8 @@ func (l loaded) explainOwner(err error, environ []string) error {
 // homes matches the directories that systemd's ProtectHome hides.
 var homes = regexp.MustCompile(`^/(home|root|run/user)(/|$)`)
 
-// explainSandbox adds the cure to an error about storage.dir that a container or systemd may have caused.
+// explainSandbox adds the remedy to an error about storage.dir that the restrictions of a container or of systemd
+// may have caused.
 func explainSandbox(err error, dir string, inContainer bool) error {
 	if err == nil || dir == "" || !strings.Contains(err.Error(), "storage.dir") {
 		return err

@@ -73,8 +73,9 @@ func (l loaded) devDefaults() []devmode.Default {
 	return defaults
 }
 
-// devListen adapts the default address of an HTTP listener. If the console and an unprotected Kafka
-// listener are on all interfaces, as in a container, the listener is too.
+// devListen adapts the default address of an HTTP listener to the rest of the configuration. If the console and an
+// unprotected Kafka listener are on all interfaces, as in a container, this listener uses all interfaces too. If the
+// first Kafka listener has port 0, so does this one.
 func (c Config) devListen(address string) string {
 	host, port, err := net.SplitHostPort(address)
 	if err != nil {

@@ -160,7 +160,8 @@ func (p program) examine(ctx context.Context, l loaded, setup doctor.Setup, prod
 	return p.printReport(report, json)
 }
 
-// onlyDefaults notes that doctor has no configuration. A running gateway does not tell doctor its own.
+// onlyDefaults returns a note if doctor was given no configuration. Its advice is then about the defaults, because a
+// running gateway does not report its configuration to doctor.
 func (l loaded) onlyDefaults() []doctor.Finding {
 	if len(l.origin) > 0 {
 		return nil

@@ -23,8 +23,11 @@ import (
 	"github.com/iggykafka/gateway/internal/util/tasks"
 )
 
-// expiryChecks returns a check for each server that the gateway is configured to use. running is nil
-// outside a gateway.
+// This file finds out when the certificates and tokens expire that the gateway's connections to other servers depend
+// on. A running gateway watches them, and doctor checks them once.
+
+// expiryChecks returns a check for each server that the gateway is configured to use. running reports the status of
+// the gateway's replica, and is nil for doctor.
 func (l loaded) expiryChecks(running replicastatus.Reporter) (checks []expiry.Check) {
 	if l.Storage.Backend == string(chosen.Iggy) {
 		checks = iggy.ExpiryChecks(l.Iggy)
@@ -54,8 +57,9 @@ func (l loaded) expiryChecks(running replicastatus.Reporter) (checks []expiry.Ch
 	return checks
 }
 
-// watchExpiries repeats the checks while the gateway runs. As the first module, it starts before the
-// store, so a standby watches too. The checks would bypass a simulated network, and are left out there.
+// watchExpiries returns a module that repeats the checks while the gateway runs. It comes before the other modules,
+// so it starts before the store, and a standby watches too. With a simulated network, the checks do not run, because
+// they would use the real one.
 func (l loaded) watchExpiries() fx.Option {
 	return fx.Module("expiry", fx.Invoke(fx.Annotate(func(simulated network.Network, lc fx.Lifecycle, r prometheus.Registerer, replica replicastatus.Reporter, log *zap.Logger) error {
 		watcher, running := expiry.NewWatcher(l.TLS.ExpiryWarning, log.Named("expiry")), tasks.New()

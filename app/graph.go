@@ -56,7 +56,7 @@ func (l loaded) options(log *zap.Logger) fx.Option {
 	if c.Storage.Backend == string(chosen.Memory) {
 		c.Storage.Dir = "memory" // not a directory: the name only appears in messages
 	}
-	if c.Faults { // it checks no records, so imports may bypass it
+	if c.Faults { // the fault plugin checks no records, so imports into mirrors may bypass it
 		c.Mirror.ExemptPlugins = append(slices.Clip(c.Mirror.ExemptPlugins), faultplugin.Name)
 	}
 	return fx.Options(

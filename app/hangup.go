@@ -9,8 +9,10 @@ import (
 	"github.com/iggykafka/gateway/app/internal/terminal"
 )
 
-// catchHangups calls reload for each SIGHUP, for the rest of the process's life. A terminal that
-// closes sends the same signal. That one is passed on to stop, so that no gateway is left behind.
+// catchHangups calls reload for each SIGHUP, for the rest of the process's life.
+//
+// A terminal that closes also sends SIGHUP. If the process had a terminal and has lost it, the signal goes to stop
+// instead, so that no gateway is left running. That does not apply if SIGHUP was ignored, as under nohup.
 func catchHangups(stop chan<- os.Signal, reload func()) {
 	hasTerminal := func() bool {
 		return slices.ContainsFunc([]*os.File{os.Stdin, os.Stdout, os.Stderr}, terminal.Is)

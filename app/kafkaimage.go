@@ -14,9 +14,11 @@ import (
 	"github.com/iggykafka/gateway/internal/configs/config"
 )
 
-// This file connects the program to package kafkaimage, without importing it.
+// The development image can replace a Kafka container: it translates Kafka's environment variables, and offers some
+// of Kafka's command-line tools. Package kafkaimage implements that as an optional module. This file finds the
+// module among the program's, without importing the package.
 
-// kafkaTool returns the tool of Kafka under whose name the program was started, or nil.
+// kafkaTool returns the Kafka tool whose name the program was started under, such as kafka-topics, or nil.
 func (p program) kafkaTool() container.Tool {
 	if image := container.FindKafkaImage(p.modules); image != nil {
 		return image.Tool(p.name)
@@ -24,7 +26,8 @@ func (p program) kafkaTool() container.Tool {
 	return nil
 }
 
-// translateKafkaVariables returns nil unless a script of the development image asks for the translation.
+// translateKafkaVariables converts Kafka's environment variables to the gateway's settings. It returns nil unless a
+// script of the development image has asked for that by setting container.TranslateVar.
 func translateKafkaVariables(environ []string, modules []fx.Option) (*container.Translation, error) {
 	if config.Getenv(environ, container.TranslateVar) != "true" {
 		return nil, nil
@@ -37,8 +40,8 @@ func translateKafkaVariables(environ []string, modules []fx.Option) (*container.
 	return &translation, err
 }
 
-// exposeImageConsole puts the development image's console on all interfaces, unless it would show
-// something to those who could not ask a Kafka listener for it.
+// exposeImageConsole makes the development image's console listen on all interfaces, if admin.listen is not set. It
+// does so only if a Kafka listener already gives everyone full access, so the console reveals nothing more.
 func (l *loaded) exposeImageConsole() {
 	if _, set := l.origin["admin.listen"]; l.kafka != nil && !set && l.servesAnyone() {
 		l.Admin.Listen = "0.0.0.0:9644"

@@ -11,8 +11,9 @@ import (
 	"github.com/iggykafka/gateway/internal/util/smallfile"
 )
 
-// preflight finds what would prevent a start, without a port, the store or another server, so it can
-// run beside the gateway that it would replace. The keys themselves were checked when l was loaded.
+// preflight implements "serve --check". It finds errors that would prevent a start, but opens no port or store and
+// contacts no server, so it can run beside the gateway that it would replace. The keys themselves were checked when
+// l was loaded.
 func (p program) preflight(l loaded) error {
 	if _, err := tableOf(l, p.modules); err != nil {
 		return err
@@ -38,7 +39,7 @@ func (p program) preflight(l loaded) error {
 	return err
 }
 
-// checkIggyCA reads the file that the Iggy store reads only when it connects.
+// checkIggyCA checks iggy.tls.ca_file, which the Iggy store itself reads only when it connects.
 func checkIggyCA(file string) error {
 	content, err := smallfile.Read(file, 1<<20)
 	if err != nil {

@@ -90,7 +90,8 @@ var (
 	leadingKey  = regexp.MustCompile(`^replica\.[a-z_]+: `)
 )
 
-// connect returns a client of the source. Its errors name keys, where the command line's name flags.
+// connect returns a client of the source. It uses the connection code of the commands, whose errors name flags such
+// as --password-file. connect rewrites those as keys, such as replica.password_file.
 func (r Replica) connect(ctx context.Context) (*kgo.Client, error) {
 	client, err := cli.Connection{
 		TLS: r.TLS, CA: r.CA, Certificate: r.Certificate, Key: r.Key,
@@ -116,8 +117,9 @@ func (r Replica) settings() replica.Settings {
 	}}
 }
 
-// expiryCheck reads the files each time, as the source's client does. It finds nothing once a running
-// replica is promoted, because that no longer needs its source.
+// expiryCheck returns the check for the certificates and the token of the connection to the source. The check reads
+// the files each time, as the source's client does. It finds nothing once a running replica is promoted, because a
+// promoted replica no longer needs its source.
 func (r Replica) expiryCheck(running replicastatus.Reporter) expiry.Check {
 	s := expiry.Service{Key: "replica", CA: r.CA, Certificate: r.Certificate, TokenFile: r.TokenFile}
 	for _, text := range r.Source {

@@ -86,9 +86,9 @@ func (l loaded) fittedToFileLimit() Config {
 	return c
 }
 
-// fitMemoryBudget lowers the default memory_budget to half of the process's memory limit, but not
-// below what the largest request and the largest Fetch response need. The memory backend takes one
-// half for its records, which leaves a quarter.
+// fitMemoryBudget lowers the default memory_budget to half of the process's memory limit, but not below what the
+// largest request and the largest Fetch response need. With the memory backend, records take half of the limit, so
+// the budget gets a quarter.
 func (l *loaded) fitMemoryBudget() {
 	if _, set := l.origin["memory_budget"]; set || l.limits.Memory == 0 {
 		return

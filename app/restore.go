@@ -20,6 +20,8 @@ import (
 	"github.com/iggykafka/gateway/internal/storage/archive"
 )
 
+// This file has the command "storage restore", which checks a backup's archive or creates a store from it.
+
 type restoreFlags struct{ dryRun, strict, fenceClients bool }
 
 func restoreCommand(ctx context.Context, flags *configFlags) *cobra.Command {
@@ -133,8 +135,8 @@ func requireContent(from io.Reader, file string) (io.Reader, error) {
 	}
 }
 
-// checkArchive only warns of damaged records by default, because scripts discard an archive that fails, and it may be
-// the only recent one.
+// checkArchive reads a whole archive for --dry-run. Unless strict is set, damaged records cause only a warning: a
+// script would discard an archive that fails the check, and that archive may be the only recent one.
 func (p program) checkArchive(from io.Reader, strict bool) error {
 	var batches backup.BatchChecker
 	r, err := archive.NewReader(from)

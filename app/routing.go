@@ -18,8 +18,9 @@ import (
 	"github.com/iggykafka/gateway/internal/standby/relay"
 )
 
-// withRouting adds what leads the clients of a shared address to a gateway that serves: a pod's notice
-// before it shuts down, and a standby's relay. Call stop after the gateway has stopped.
+// withRouting returns the program with two additions for gateways whose clients share one address. In a pod, a
+// signal is delayed, so that the gateway can report that it is not ready before it shuts down. With iggy.standby, a
+// standby relays connections to the active gateway. Call stop after the gateway has stopped.
 func withRouting(ctx context.Context, p program, c Config, log *zap.Logger) (routed program, stop func()) {
 	ctx, cancel := context.WithCancel(ctx)
 	podIP := config.Getenv(p.environ, pod.IPVariable)
@@ -44,8 +45,9 @@ func withRouting(ctx context.Context, p program, c Config, log *zap.Logger) (rou
 	}
 }
 
-// relayConfig selects what a standby relays. Java's HTTP client tries only one address of a name, so that
-// always includes the schema registry. Kafka clients try them all, and need it only behind a cluster IP.
+// relayConfig selects the listeners whose connections a standby relays. The schema registry is relayed wherever it
+// has a fixed port, because Java's HTTP client tries only one address of a host name. Kafka clients try all
+// addresses, and need the relay only behind a cluster IP, so their listeners are relayed only in a pod.
 func relayConfig(c Config, podIP string) relay.Config {
 	port, enabled, _ := relay.ParsePort(c.Iggy.RelayPort) // loading has validated it
 	if !enabled || c.Storage.Backend != string(chosen.Iggy) || !c.Iggy.Standby || c.ScaleOut.Enabled {

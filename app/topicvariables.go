@@ -9,8 +9,8 @@ import (
 	"github.com/iggykafka/gateway/internal/configs/config"
 )
 
-// lowerCasedTopics warns about each topic that a variable spells in mixed case. Names of variables are
-// read in lower case, so the gateway creates another topic than the user expects.
+// lowerCasedTopics warns about each startup topic that an environment variable's name spells in mixed case. Such
+// names are read in lower case, so a variable for Orders creates the topic orders.
 func (l loaded) lowerCasedTopics(environ []string) (findings doctor.Report) {
 	prefix := config.EnvName("startup_topics.")
 	for _, variable := range environ {
