@@ -2,7 +2,6 @@ package console
 
 import (
 	"context"
-	"math"
 	"net/http"
 	"slices"
 
@@ -17,9 +16,7 @@ func (gr groupReader) consumerGroup(ctx context.Context, r *http.Request, p *gro
 	}
 	found, err := groups.DescribeConsumers(ctx, []string{p.Name}, coordinator.DescribeConsumersBudget{
 		Limit: describeLimit,
-		Price: func(l coordinator.ConsumerLengths) int64 {
-			return int64(l.Members)*256 + int64(l.Topics)*64 + int64(l.Partitions)*4
-		},
+		Price: estimateConsumerGroup,
 	})
 	if err != nil || found[0].State == coordinator.Dead {
 		return err
@@ -41,27 +38,11 @@ func (gr groupReader) consumerGroup(ctx context.Context, r *http.Request, p *gro
 	return nil
 }
 
-func samePartitions(a, b coordinator.TopicPartitions) bool {
-	return a.ID == b.ID && slices.Equal(a.Partitions, b.Partitions)
+// estimateConsumerGroup estimates the memory of a consumer group's description, in bytes.
+func estimateConsumerGroup(l coordinator.ConsumerLengths) int64 {
+	return int64(l.Members)*256 + int64(l.Topics)*64 + int64(l.Partitions)*4
 }
 
-// countConsumers adds the member counts of the listed consumer groups, without
-// copying their descriptions.
-func (gr groupReader) countConsumers(ctx context.Context, listed []groupRow, counts map[string]int) error {
-	var ids []string
-	for _, l := range listed {
-		if l.Listing.Type == coordinator.TypeConsumer {
-			ids = append(ids, l.Group)
-		}
-	}
-	groups, ok := coordinator.As[coordinator.ConsumerGroups](gr.coordinator)
-	if !ok || ids == nil {
-		return nil
-	}
-	_, err := groups.DescribeConsumers(ctx, ids, coordinator.DescribeConsumersBudget{
-		Limit:   math.MaxInt64,
-		Price:   func(l coordinator.ConsumerLengths) int64 { counts[l.Group] = l.Members; return 1 },
-		Reserve: func(context.Context, int64) error { return errPriced },
-	})
-	return err
+func samePartitions(a, b coordinator.TopicPartitions) bool {
+	return a.ID == b.ID && slices.Equal(a.Partitions, b.Partitions)
 }

@@ -61,7 +61,8 @@ type jsonObject map[string]any
 
 // with sets a field to data: as a string, as null for nil, or as NAME_base64 beside a null if data is not UTF-8.
 func (o jsonObject) with(name string, data []byte) jsonObject {
-	switch o[name] = nil; {
+	o[name] = nil
+	switch {
 	case !utf8.Valid(data):
 		o[name+"_base64"] = data
 	case data != nil:

@@ -3,8 +3,6 @@ package console
 import (
 	"cmp"
 	"context"
-	"errors"
-	"math"
 	"net/http"
 	"slices"
 	"strings"
@@ -48,43 +46,6 @@ func (gr groupReader) allGroups(ctx context.Context) ([]coordinator.Listing, err
 	}
 	slices.SortFunc(all, func(a, b coordinator.Listing) int { return strings.Compare(a.Group, b.Group) })
 	return viewer.Filter(ctx, all, func(l coordinator.Listing) security.Resource { return viewer.Group(l.Group) }), nil
-}
-
-// errPriced aborts a Describe after its size estimate, before anything is copied.
-var errPriced = errors.New("priced")
-
-// loadMembers counts the members of groups. It uses the size estimates of their
-// descriptions, and copies none.
-func (gr groupReader) loadMembers(ctx context.Context, groups []groupRow) error {
-	var ids []string
-	for _, l := range groups {
-		if l.State != offsetsOnly {
-			ids = append(ids, l.Group)
-		}
-	}
-	if ids == nil {
-		return nil
-	}
-	counts := make(map[string]int, len(ids))
-	_, err := gr.coordinator.Describe(ctx, ids, coordinator.DescribeBudget{
-		Limit:   math.MaxInt64,
-		Price:   func(l coordinator.Lengths) int64 { counts[l.Group] = l.Members; return 1 },
-		Reserve: func(context.Context, int64) error { return errPriced },
-	})
-	if err == nil || errors.Is(err, errPriced) {
-		err = gr.countConsumers(ctx, groups, counts)
-	}
-	if err != nil && !errors.Is(err, errPriced) {
-		return err
-	}
-	counter, _ := coordinator.As[coordinator.MemberCounter](gr.coordinator)
-	for i := range groups {
-		groups[i].Members = counts[groups[i].Group]
-		if t := groups[i].Listing.Type; t != "" && t != coordinator.TypeConsumer && counter != nil {
-			groups[i].Members = counter.CountMembers(groups[i].Group)
-		}
-	}
-	return nil
 }
 
 // describeGroup returns the group that a request names with its members, and its positions by

@@ -72,7 +72,9 @@ func parseMessageQuery(values url.Values, t backend.Topic) (q messageQuery, err 
 	if q.search, err = parseSearch(values); err != nil {
 		return q, err
 	}
-	if q.sweeping = q.search.Text != "" && t.Partitions > maxMerged && strings.TrimSpace(values.Get("partition")) == ""; q.sweeping {
+	allPartitions := strings.TrimSpace(values.Get("partition")) == ""
+	q.sweeping = q.search.Text != "" && allPartitions && t.Partitions > maxMerged
+	if q.sweeping {
 		if q.partitions, err = parsePartitions(values.Get("first"), t); err != nil {
 			return q, err
 		}

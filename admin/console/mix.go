@@ -57,7 +57,8 @@ func (m *Mix) Sample() {
 	s := m.look()
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if m.samples = append(m.samples, s); len(m.samples) > mixSamples {
+	m.samples = append(m.samples, s)
+	if len(m.samples) > mixSamples {
 		m.samples = slices.Delete(m.samples, 0, 1)
 	}
 }

@@ -126,7 +126,8 @@ var nodeColumns = columns[backend.StorageNode]{
 // overview shows the gateway's own data even if the store is unreachable.
 func (op overviewPages) overview(ctx context.Context, r *http.Request) (any, error) {
 	p := overviewPage{NodeID: op.node.ID, Version: op.version, Go: runtime.Version(), Dev: op.dev, Requests: op.mix.recent().One, Elsewhere: op.deployment.elsewhere(ctx, Root+"groups")}
-	if p.Cluster = mayDescribeCluster(ctx); p.Cluster {
+	p.Cluster = mayDescribeCluster(ctx)
+	if p.Cluster {
 		p.Nodes = slices.Clone(backend.StorageNodesOf(op.store))
 	}
 	if op.faults != nil {

@@ -57,17 +57,11 @@ type searchProgress struct {
 	Undecoded string
 }
 
+// newSearchProgress describes the step of a search that has read page with q.
 func newSearchProgress(r messageRequest, q browse.Query, page browse.Page) *searchProgress {
-	s := &searchProgress{Search: q.Search, Direction: "newer", Remaining: remaining(q, page.Next), Passed: 1}
-	var offsets int64
-	for i, p := range q.Partitions {
-		s.Step.Searched += max(page.Next[i], p.Position) - min(page.Next[i], p.Position)
-		offsets += p.End - p.Start
-	}
-	for _, e := range page.Entries {
-		if e.Kind == browse.Record {
-			s.Step.Matches++
-		}
+	s := &searchProgress{Search: q.Search, Step: stepTotals(q, page), Remaining: remaining(q, page.Next), Direction: "newer"}
+	if q.Backward {
+		s.Direction = "older"
 	}
 	if page.Undecoded != nil {
 		s.Undecoded = page.Undecoded.Error()
@@ -76,23 +70,64 @@ func newSearchProgress(r messageRequest, q browse.Query, page browse.Page) *sear
 	if overall != s.Step {
 		s.Overall = &overall
 	}
-	s.Passed -= float64(s.Remaining) / float64(max(offsets, 1))
-	next := r.partitions[len(r.partitions)-1] + 1
 	if r.sweeping {
-		s.MorePartitions = r.topic.Partitions - next
-		s.Passed = (float64(r.partitions[0]) + s.Passed*float64(len(r.partitions))) / float64(r.topic.Partitions)
+		s.MorePartitions = r.topic.Partitions - r.nextRange()
 	}
-	position := "after"
-	if q.Backward {
-		s.Direction, position = "older", "before"
-	}
-	from := []string{"before", "", "after", "", "earlier", formatPositions([]int64{overall.Matches, overall.Searched})}
-	if s.Remaining > 0 {
-		s.Continue = linkWith("messages", r.values, append(from, position, formatPositions(page.Next))...)
-	} else if s.MorePartitions > 0 {
-		s.Continue = linkWith("messages", r.values, append(from, "first", fmt.Sprint(next))...)
-	}
+	s.Passed = fractionSearched(r, q, s.Remaining)
+	s.Continue = s.linkNextStep(r, page.Next, overall)
 	return s
+}
+
+// stepTotals counts the matches of one page, and the offsets that it has searched.
+func stepTotals(q browse.Query, page browse.Page) (step searchTotals) {
+	for i, p := range q.Partitions {
+		step.Searched += max(page.Next[i], p.Position) - min(page.Next[i], p.Position)
+	}
+	for _, e := range page.Entries {
+		if e.Kind == browse.Record {
+			step.Matches++
+		}
+	}
+	return step
+}
+
+// fractionSearched returns how much of a search is done, if the page's partitions have offsetsLeft to search.
+//
+// If a topic is searched in ranges, each partition counts the same. With 256 partitions, a search that is
+// halfway through the range 64 to 127 has done (64 + 0.5*64) / 256 of its work.
+func fractionSearched(r messageRequest, q browse.Query, offsetsLeft int64) float64 {
+	var offsets int64
+	for _, p := range q.Partitions {
+		offsets += p.End - p.Start
+	}
+	ofRange := 1 - float64(offsetsLeft)/float64(max(offsets, 1))
+	if !r.sweeping {
+		return ofRange
+	}
+	partitionsBefore := float64(r.partitions[0])
+	partitionsDone := partitionsBefore + ofRange*float64(len(r.partitions))
+	return partitionsDone / float64(r.topic.Partitions)
+}
+
+// nextRange returns the first partition after those of the request.
+func (q messageRequest) nextRange() int32 { return q.partitions[len(q.partitions)-1] + 1 }
+
+// linkNextStep returns the link that continues a search, or "" if it is complete. The search continues in the
+// same partitions at the positions next, or else at the start of the next range.
+func (s *searchProgress) linkNextStep(r messageRequest, next []int64, overall searchTotals) string {
+	totals := formatPositions([]int64{overall.Matches, overall.Searched})
+	link := func(parameter, value string) string {
+		return linkWith("messages", r.values, "before", "", "after", "", "earlier", totals, parameter, value)
+	}
+	switch {
+	case s.Remaining > 0 && r.backward:
+		return link("before", formatPositions(next))
+	case s.Remaining > 0:
+		return link("after", formatPositions(next))
+	case s.MorePartitions > 0:
+		return link("first", fmt.Sprint(r.nextRange()))
+	}
+	return ""
 }
 
 // remaining counts the offsets that a query has yet to read after the positions next.

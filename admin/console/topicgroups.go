@@ -32,8 +32,10 @@ func (tp topicPages) groupsOf(ctx context.Context, e *ends, t backend.Topic, sho
 	var positions [][]offsetRow // of each listed group
 	add := func(ctx context.Context, group, groupType string) error {
 		rows, err := tp.groups.positions(ctx, indexOf([]backend.Topic{t}), group, groupType)
-		if rows = slices.DeleteFunc(rows, func(o offsetRow) bool { return o.Partition.Topic != t.ID }); len(rows) > 0 && err == nil {
-			g.Groups, positions = append(g.Groups, groupRow{Listing: coordinator.Listing{Group: group}, Type: groupType}), append(positions, rows)
+		rows = slices.DeleteFunc(rows, func(o offsetRow) bool { return o.Partition.Topic != t.ID })
+		if len(rows) > 0 && err == nil {
+			g.Groups = append(g.Groups, groupRow{Listing: coordinator.Listing{Group: group}, Type: groupType})
+			positions = append(positions, rows)
 		}
 		return err
 	}

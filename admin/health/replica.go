@@ -20,7 +20,8 @@ func replica(r replicastatus.Reporter) http.Handler {
 			return
 		}
 		w.Header().Set("Content-Type", "application/json")
-		if status.Redact(); !status.Healthy() {
+		status.Redact()
+		if !status.Healthy() {
 			w.WriteHeader(http.StatusServiceUnavailable)
 		}
 		_ = json.NewEncoder(w).Encode(status) // the client has disconnected

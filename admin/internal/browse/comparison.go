@@ -18,7 +18,7 @@ var errTooDeep = errors.New("JSON is nested too deeply")
 
 // comparison is a search of the form PATH=VALUE, such as user.id=42. Like any search, it ignores case.
 type comparison struct {
-	path   string // in lower case, with a dot before each name, or two if it may be at any depth
+	path   path
 	value  string
 	quoted bool // only a string can be equal
 }
@@ -31,8 +31,6 @@ var (
 	// wrapped matches a comparison in an object's braces, in JSONPath's [?(@...)] or in jq's select(...).
 	// Its groups add up to the same comparison without them.
 	wrapped = regexp.MustCompile(`(?s)^(?:\{(.*)\}|([^=]*)\[\?\(@(.*)\)\]|([^=]*?)[\s|]*select\((\..*)\))$`)
-	// subscript matches [], [*], [0], ['name'] and ["name"], each with an optional dot before it.
-	subscript = regexp.MustCompile(`\.?\[\s*(?:\*|(\d+)|'([^']*)'|"([^"]*)")?\s*\]`)
 )
 
 // parseComparison accepts the paths of JSONPath, jq and JavaScript. It returns nil for any other text.
@@ -41,27 +39,28 @@ func parseComparison(text string) *comparison {
 	if parts := wrapped.FindStringSubmatch(text); parts != nil {
 		text = strings.TrimSpace(strings.Join(parts[1:], ""))
 	}
-	parts := member.FindStringSubmatch(text)
-	if parts == nil || text[0] != '"' && text[0] != '\'' && strings.Contains(text, "=") { // as in dc:title=Dune
-		if parts = equality.FindStringSubmatch(text); parts == nil {
-			return nil
-		}
+	pathText, value, ok := splitComparison(text)
+	if !ok {
+		return nil
 	}
-	path, _ := unquote(strings.TrimSpace(parts[1]))
-	path = subscript.ReplaceAllStringFunc(strings.ToLower(path), func(s string) string {
-		if name := strings.Join(subscript.FindStringSubmatch(s)[1:], ""); name != "" {
-			return "." + name
-		}
-		return "" // a path applies to every element of an array anyway
-	})
-	if path == "$" || strings.HasPrefix(path, "$.") { // but $ref is a name
-		path = path[1:]
-	} else if path != "" && path[0] != '.' {
-		path = "." + path
-	}
-	c := &comparison{path: path}
-	c.value, c.quoted = unquote(strings.TrimSpace(parts[2]))
+	pathText, _ = unquote(strings.TrimSpace(pathText))
+	c := &comparison{path: parsePath(pathText)}
+	c.value, c.quoted = unquote(strings.TrimSpace(value))
 	return c
+}
+
+// splitComparison splits PATH:VALUE or PATH=VALUE. A text with both signs, such as dc:title=Dune, is split at
+// the equals sign, unless it begins with a quoted name.
+func splitComparison(text string) (path, value string, ok bool) {
+	beginsQuoted := strings.HasPrefix(text, `"`) || strings.HasPrefix(text, "'")
+	parts := member.FindStringSubmatch(text)
+	if parts == nil || strings.Contains(text, "=") && !beginsQuoted {
+		parts = equality.FindStringSubmatch(text)
+	}
+	if parts == nil {
+		return "", "", false
+	}
+	return parts[1], parts[2], true
 }
 
 // unquote returns the contents of a JSON string or of single quotes, and any other text as it is.
@@ -77,33 +76,21 @@ func unquote(text string) (_ string, quoted bool) {
 // part, which is .key or .value and names the document itself. holdsIn reads a token at a time,
 // because a decoded document can be many times larger than its text.
 func (c *comparison) holdsIn(part string, document []byte) bool {
-	if c.path == part && strings.EqualFold(string(document), c.value) && document != nil {
+	if c.path.text == part && strings.EqualFold(string(document), c.value) && document != nil {
 		return true // a plain key is not JSON
 	}
 	d := json.NewDecoder(bytes.NewReader(document))
 	d.UseNumber()
-	found, _ := c.find(d, append(within([]string{c.path}, part), c.path), 0)
+	afterPart := c.path.enter([]progress{0}, strings.TrimPrefix(part, "."))
+	found, _ := c.find(d, append(afterPart, 0), 0)
 	return found
 }
 
-// within returns what remains of paths inside the member or element step, such as .id or .0.
-func within(paths []string, step string) (inner []string) {
-	for _, path := range paths {
-		if strings.HasPrefix(path, "..") {
-			inner, path = append(inner, path), path[1:]
-		}
-		if rest, named := strings.CutPrefix(path, step); named && (rest == "" || rest[0] == '.') {
-			inner = append(inner, rest)
-		}
-	}
-	return inner
-}
-
-// find reads the next value. paths are the ends of c.path that can lie within it. In an array, a path
-// names an index, or else applies to every element.
-func (c *comparison) find(d *json.Decoder, paths []string, depth int) (found bool, err error) {
-	if len(paths) == 0 {
-		return false, d.Decode(new(json.RawMessage))
+// find reads the next JSON value, and reports whether the comparison holds in it. candidates has each way
+// in which the path can have led to this value.
+func (c *comparison) find(d *json.Decoder, candidates []progress, depth int) (found bool, err error) {
+	if len(candidates) == 0 {
+		return false, d.Decode(new(json.RawMessage)) // skips the value
 	}
 	token, err := d.Token()
 	opening, nested := token.(json.Delim)
@@ -111,27 +98,29 @@ func (c *comparison) find(d *json.Decoder, paths []string, depth int) (found boo
 	case err != nil:
 		return false, err
 	case !nested:
-		return slices.Contains(paths, "") && c.equals(token), nil
+		return slices.Contains(candidates, c.path.end()) && c.equals(token), nil
 	case depth == maxDepth:
 		return false, errTooDeep
 	}
-	slices.Sort(paths)
-	paths = slices.Compact(paths) // or they could double at each level
+	slices.Sort(candidates)
+	candidates = slices.Compact(candidates) // or they could double at each level
 	for i := 0; d.More(); i++ {
-		var inner []string
+		var inner []progress
 		if opening == '[' {
-			inner = append(within(paths, "."+strconv.Itoa(i)), paths...)
-		} else if token, err = d.Token(); err != nil {
-			return false, err
+			// The path may name this element's index. It also applies to every element without naming one.
+			inner = append(c.path.enter(candidates, strconv.Itoa(i)), candidates...)
 		} else {
+			if token, err = d.Token(); err != nil {
+				return false, err
+			}
 			name, _ := token.(string)
-			inner = within(paths, "."+strings.ToLower(name))
+			inner = c.path.enter(candidates, strings.ToLower(name))
 		}
 		if found, err = c.find(d, inner, depth+1); found || err != nil {
 			return found, err
 		}
 	}
-	_, err = d.Token()
+	_, err = d.Token() // the closing bracket or brace
 	return false, err
 }
 

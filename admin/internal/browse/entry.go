@@ -168,12 +168,14 @@ func (c *cursor) records(ctx context.Context, b record.Batch, span Entry) (entri
 	decompressed := 0
 	err = b.Read(ctx, maxRecordBytes, func(r *record.Record) error {
 		if b.Codec() != record.None {
-			if decompressed += record.RecordSize(r); decompressed > maxBatchBytes {
+			decompressed += record.RecordSize(r)
+			if decompressed > maxBatchBytes {
 				return errTooLarge
 			}
 		}
 		offset := b.BaseOffset + int64(r.OffsetDelta)
-		if unneeded--; unneeded >= 0 || offset < span.Offset {
+		unneeded--
+		if unneeded >= 0 || offset < span.Offset {
 			return nil
 		}
 		if offset > span.LastOffset {
@@ -187,7 +189,8 @@ func (c *cursor) records(ctx context.Context, b record.Batch, span Entry) (entri
 		if !c.fields.copy(&e, r) {
 			return ctx.Err()
 		}
-		if entries = append(entries, e); len(entries) > c.query.Entries {
+		entries = append(entries, e)
+		if len(entries) > c.query.Entries {
 			entries = entries[1:]
 		}
 		if offset == span.LastOffset || !c.query.Backward && len(entries) == c.query.Entries {

@@ -42,7 +42,7 @@ func (s Search) Comparison() *Reading {
 	if c == nil || s.Scope == InHeaders {
 		return nil
 	}
-	return &Reading{"$" + c.path, c.value, c.quoted}
+	return &Reading{"$" + c.path.text, c.value, c.quoted}
 }
 
 func (s Search) covers(scope Scope) bool { return s.Scope == Anywhere || s.Scope == scope }
@@ -105,14 +105,16 @@ func (c *contents) decode(f *wholeField, r *record.Record) {
 		}
 	}
 	f.tried = true
-	if f.decoded, f.err = c.query.Decode(f.raw, header); f.decoded != nil {
+	f.decoded, f.err = c.query.Decode(f.raw, header)
+	if f.decoded != nil {
 		c.spent.bytes += len(f.decoded.JSON)
 	}
 }
 
 func (c *contents) shorten(f *wholeField, r *record.Record, limit int) Field {
 	field := newField(f.raw, limit)
-	switch c.decode(f, r); {
+	c.decode(f, r)
+	switch {
 	case f.err != nil:
 		field.Undecoded = f.err.Error()
 	case f.decoded != nil:
@@ -158,7 +160,8 @@ func (c *contents) inField(scope Scope, f *wholeField, r *record.Record) bool {
 	if !c.query.Search.covers(scope) {
 		return false
 	}
-	if c.decode(f, r); c.undecoded == nil {
+	c.decode(f, r)
+	if c.undecoded == nil {
 		c.undecoded = f.err
 	}
 	selects := func(text []byte) bool { return c.in(text) || c.comparison != nil && c.comparison.holdsIn(f.part, text) }
@@ -168,7 +171,8 @@ func (c *contents) inField(scope Scope, f *wholeField, r *record.Record) bool {
 func (c *contents) inHeaders(r *record.Record) bool {
 	var text []byte
 	for h := r.Headers; c.query.Search.covers(InHeaders) && h.Next(); {
-		if text = append(append(append(text[:0], h.Name...), ':'), h.Value...); c.in(text) {
+		text = append(append(append(text[:0], h.Name...), ':'), h.Value...)
+		if c.in(text) {
 			return true
 		}
 	}
