@@ -110,7 +110,8 @@ func (l loaded) warnAboutMissingUsers(ctx context.Context, log *zap.Logger, user
 	default: // the passwords come from an Iggy server, or from a module with its own users
 		otherUserSource = true
 	}
-	if users == nil || otherUserSource || !l.Admin.BasicAuth && !slices.ContainsFunc(l.Server.All(), l.usesSASL) {
+	needsUsers := l.Admin.BasicAuth || slices.ContainsFunc(l.Server.All(), l.usesSASL)
+	if users == nil || otherUserSource || !needsUsers {
 		return
 	}
 	if all, err := users.ScramUsers(ctx); err == nil && len(all) == 0 {

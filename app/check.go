@@ -123,10 +123,13 @@ func (l *loaded) checkPorts(r *config.Report) {
 // registry. The plugin cannot check that itself, because the built-in registry is configured in another section.
 func (l *loaded) checkValidationRegistry(keys []config.Key, r *config.Report) {
 	const url, topics = "plugins.schemaregistry.url", "plugins.schemaregistry.topics"
-	has := func(name string, values ...string) bool {
+	hasValues := func(name string, values []string) bool {
 		return slices.ContainsFunc(keys, func(k config.Key) bool { return k.Name == name && slices.Equal(k.Strings(), values) })
 	}
-	if l.Registry.Listen == "" && has(url, "") && !has(topics) {
+	urlIsEmpty := hasValues(url, []string{""}) // false in a program without the plugin, which lacks the key
+	topicsAreEmpty := hasValues(topics, nil)
+	hasBuiltinRegistry := l.Registry.Listen != ""
+	if urlIsEmpty && !topicsAreEmpty && !hasBuiltinRegistry {
 		r.Reject(url, "is required with topics, unless registry.listen turns on the built-in registry")
 	}
 }
@@ -135,7 +138,9 @@ func (l *loaded) checkValidationRegistry(keys []config.Key, r *config.Report) {
 func (l *loaded) validateSections(r *config.Report) {
 	backend := chosen.Choice(l.Storage.Backend)
 	for field, value := range reflect.ValueOf(l.Config).Fields() {
-		if field.Name == "Storage" && backend != chosen.Embedded || field.Name == "Iggy" && backend != chosen.Iggy {
+		unusedStorage := field.Name == "Storage" && backend != chosen.Embedded
+		unusedIggy := field.Name == "Iggy" && backend != chosen.Iggy
+		if unusedStorage || unusedIggy {
 			continue
 		}
 		if section, ok := value.Interface().(interface{ Validate() error }); ok {
@@ -149,5 +154,11 @@ func (l *loaded) validateSections(r *config.Report) {
 func (l *loaded) ofUnselectedBackend(key string) bool {
 	section, name, _ := strings.Cut(key, ".")
 	usesIggy := l.Storage.Backend == string(chosen.Iggy)
-	return section == "storage" && name != "backend" && usesIggy || section == "iggy" && !usesIggy
+	switch section {
+	case "storage":
+		return usesIggy && name != "backend"
+	case "iggy":
+		return !usesIggy
+	}
+	return false
 }

@@ -34,7 +34,9 @@ func (l loaded) otherBackendSettings() (findings doctor.Report) {
 		_, isSet := l.origin[k.Name]
 		// A copy of config.example.yaml sets every key, including storage.backend. So if the
 		// backend was chosen explicitly, keys that have their default value cause no warning.
-		if other, ignored := l.backendOf(k.Name); ignored && isSet && k.String() != "" && (!explicit || k.String() != defaults[k.Name]) {
+		copiedDefault := explicit && k.String() == defaults[k.Name]
+		other, ignored := l.backendOf(k.Name)
+		if ignored && isSet && k.String() != "" && !copiedDefault {
 			keys[other] = append(keys[other], k.Name)
 		}
 	}

@@ -41,7 +41,8 @@ func readyCommand(ctx context.Context, flags *configFlags) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			if normalizeAddresses(l.keyTree().Keys(), report); len(report.Problems()) > 0 {
+			normalizeAddresses(l.keyTree().Keys(), report)
+			if len(report.Problems()) > 0 {
 				return Faults(report.Problems())
 			}
 			address, err := readyURL(l.Admin, standby)

@@ -217,22 +217,47 @@ func (f *aclFlags) combinations() (rows aclRows) {
 
 // matches applies the flags as a filter. A flag that is not given matches everything.
 func (f *aclFlags) matches(r aclRow) bool {
-	// Giving only --allow-* flags excludes all deny ACLs, and the other way round.
-	subjects, others := f.allow, f.deny
+	return f.matchesSubject(r) && emptyOrContains(f.operations, r.Operation) && f.matchesPatternType(r) && f.matchesResource(r)
+}
+
+// matchesSubject compares the permission, the principal and the host. Giving only --allow-* flags excludes
+// all deny ACLs, and the other way round.
+func (f *aclFlags) matchesSubject(r aclRow) bool {
+	same, opposite := f.allow, f.deny
 	if r.Permission == kmsg.ACLPermissionTypeDeny {
-		subjects, others = others, subjects
+		same, opposite = f.deny, f.allow
 	}
-	prefixed := r.PatternType == kmsg.ACLResourcePatternTypePrefixed
-	if subjects.empty() && !others.empty() || !subjects.matches(r) || !emptyOrContains(f.operations, r.Operation) ||
-		f.pattern == "literal" && prefixed || f.pattern == "prefixed" && !prefixed {
-		return false
+	onlyOppositeGiven := same.empty() && !opposite.empty()
+	return !onlyOppositeGiven && same.matches(r)
+}
+
+func (f *aclFlags) matchesPatternType(r aclRow) bool {
+	switch f.pattern {
+	case "literal":
+		return !r.isPrefixed()
+	case "prefixed":
+		return r.isPrefixed()
 	}
+	return true
+}
+
+func (f *aclFlags) matchesResource(r aclRow) bool {
 	resources := f.resources()
 	return len(resources) == 0 || slices.ContainsFunc(resources, func(want aclRow) bool {
-		// covers is true if r is a prefixed or wildcard ACL that applies to the wanted name.
-		covers := prefixed && strings.HasPrefix(want.ResourceName, r.ResourceName) || !prefixed && r.ResourceName == "*"
-		return want.ResourceType == r.ResourceType && (want.ResourceName == r.ResourceName || f.pattern == "match" && covers)
+		sameName := want.ResourceName == r.ResourceName
+		covered := f.pattern == "match" && r.covers(want.ResourceName)
+		return want.ResourceType == r.ResourceType && (sameName || covered)
 	})
+}
+
+func (r aclRow) isPrefixed() bool { return r.PatternType == kmsg.ACLResourcePatternTypePrefixed }
+
+// covers reports whether r is a prefixed or wildcard ACL that applies to a resource's name.
+func (r aclRow) covers(name string) bool {
+	if r.isPrefixed() {
+		return strings.HasPrefix(name, r.ResourceName)
+	}
+	return r.ResourceName == "*"
 }
 
 // filter returns the ACLs that match the flags.
