@@ -138,8 +138,9 @@ func bootstrapOf(environ []string) []string {
 	return nil
 }
 
-// addresses returns the bootstrap addresses from the first source that has any: --bootstrap, which
-// a profile may have set, the --command-config file p, the environment, the gateway beside the command, or the default.
+// addresses returns the bootstrap addresses from the first of these sources that has any: --bootstrap, which a
+// profile may have set; the --command-config file p; BootstrapVar; the gateway whose environment the command shares,
+// as in docker exec; and the default.
 func (o *options) addresses(p clientProperties) []string {
 	switch fromFile := p.brokers(); {
 	case o.bootstrap != nil:

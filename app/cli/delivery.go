@@ -22,7 +22,7 @@ type delivery struct {
 	rejections   *rejections // the error messages from the broker's Produce responses
 	timeout      time.Duration
 	maxBytes     int64
-	maxUpload    int                     // the bytes of one full request to each broker
+	maxUpload    int                     // the most bytes that must be sent before an acknowledgement: one full request to each broker
 	acknowledged func(*kgo.Record) error // called for each record that was written
 
 	mu     sync.Mutex

@@ -38,7 +38,7 @@ func (l *lagRow) setError(err error) {
 	l.failed = !errors.Is(err, kerr.UnknownTopicOrPartition) && !errors.Is(err, kerr.UnknownTopicID)
 }
 
-// addCommits adds a group's committed offsets to what it reads.
+// addCommits fetches a group's committed offsets, and adds them to g.reads.
 func (g *groupDetails) addCommits(ctx context.Context, admin adminClient) error {
 	committed, err := admin.Client.FetchOffsets(ctx, g.Group)
 	committed.Each(func(o kadm.OffsetResponse) { g.reads.Commit(lag.Partition{Topic: o.Topic, Index: o.Partition}, o.At) })
@@ -51,8 +51,9 @@ type logBounds struct {
 	starts, ends kadm.ListedOffsets
 }
 
-// readLogBounds fails only as a whole. A topic that is denied or unknown, and a partition whose
-// leader is unreachable, carry their own errors.
+// readLogBounds looks up the partitions of topics, with their start and end offsets. It returns an error only if the
+// whole lookup fails. A topic that is denied or unknown, and a partition whose leader is unreachable, have their own
+// errors in the result.
 func readLogBounds(ctx context.Context, admin adminClient, topics []string) (b logBounds, err error) {
 	if len(topics) == 0 { // kadm would take an empty list to mean all topics
 		return b, nil
@@ -99,10 +100,10 @@ func (g *groupDetails) addLag(b logBounds) error {
 			return fmt.Errorf("its topics: %w", err)
 		}
 	}
-	if g.Type != "share" { // a share group has its rows, with the lag that the broker reports
+	if g.Type != "share" { // describeShareGroup has already added the rows, with the lag that the broker reports
 		positions := g.reads.Positions(func(topic string) int32 { return int32(len(b.topics[topic].Partitions)) }) // #nosec G115 -- partitions are numbered in int32
 		for p := range g.reads.Held {
-			if _, counts := positions[p]; !counts { // its row says that it does not exist
+			if _, counts := positions[p]; !counts { // a member holds a partition that does not exist, and its row will say so
 				positions[p] = lag.NoCommit
 			}
 		}
@@ -141,12 +142,13 @@ func (g *groupDetails) lagError() error {
 
 // listedLags is the lag that the lists of groups and topics show.
 type listedLags struct {
-	groups, topics map[string]int64 // a topic has that of the group that is furthest behind
+	groups, topics map[string]int64 // by name; a topic's lag is that of its group that is furthest behind
 	err            error            // why some are missing or too low
 }
 
-// lagsForList reads the lag of the groups that list returns. A list is useful without it, so that gets
-// only a part of the command's time, and groups that the user may not describe are left out.
+// lagsForList reads the lag of the groups that list returns, for the column LAG of "groups list" and "topics list".
+// Those lists are useful without that column, so reading the lag gets only a third of the command's remaining time,
+// and groups that the user may not describe are left out.
 func lagsForList(ctx context.Context, admin adminClient, list func(context.Context) ([]string, error)) listedLags {
 	if deadline, ok := ctx.Deadline(); ok {
 		var cancel context.CancelFunc

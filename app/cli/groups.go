@@ -215,8 +215,8 @@ func inParallel(n int, do func(i int)) {
 	_ = workers.Wait()
 }
 
-// readGroups returns groups with their members and lag, sorted by name. failed has the errors of those
-// that it leaves out, and of those whose lag is incomplete.
+// readGroups returns groups with their members and lag, sorted by name. failed has an error for each group that
+// could not be read, and for each returned group whose lag is incomplete.
 func readGroups(ctx context.Context, admin adminClient, names []string) (details groupDetailsList, failed map[string]error) {
 	names = slices.Compact(slices.Sorted(slices.Values(names)))
 	found, errs := make([]*groupDetails, len(names)), make([]error, len(names))

@@ -43,8 +43,8 @@ func clusterHealth(o *options) *cobra.Command {
 	return c
 }
 
-// watchHealth checks once or, with watch, until ctx ends. Each check has a new client, which also
-// knows the gateways of the previous one, in case the bootstrap address is the one that fails.
+// watchHealth checks the cluster once or, with watch, until ctx ends. Each check uses a new client. That client also
+// gets the addresses that the previous check has found, in case the gateway at the bootstrap address fails.
 func (o *options) watchHealth(ctx context.Context, out io.Writer, watch bool, interval time.Duration) error {
 	attempt, err := o.connection.newAttempt(ctx)
 	if err != nil {
@@ -83,7 +83,7 @@ func (o *options) checkHealth(ctx context.Context, attempt *connectionAttempt, a
 		return clusterhealth.Unreachable(err)
 	}
 	defer client.Close()
-	report := clusterhealth.Check(ctx, client, o.timeout/4) // several requests may meet the same gateway that hangs
+	report := clusterhealth.Check(ctx, client, o.timeout/4) // a quarter, because several requests may wait for one gateway that hangs
 	report.Findings = append(attempt.shortcut.warnings(ctx), report.Findings...)
 	return report
 }
@@ -127,7 +127,7 @@ func (o *options) printHealth(out io.Writer, report clusterhealth.Report, watch 
 
 type healthReport clusterhealth.Report
 
-// table has one row for the subjects that share a message.
+// table groups the findings that differ only in their subject into one row.
 func (r healthReport) table(t *table) {
 	subjects, rows := map[clusterhealth.Finding][]string{}, []clusterhealth.Finding{}
 	for _, f := range r.Findings {

@@ -66,9 +66,12 @@ func (c Connection) applySASL(s *connectionSettings, file *loginSettings) (err e
 	return nil
 }
 
-// mechanismForFlags returns the default mechanism for --user with --password-file. That is the file's
-// if they complete the file. If they replace its user and password, its mechanism may not work for
-// the other user: PLAIN, for example, can check Iggy's users. l may be nil.
+// mechanismForFlags returns the mechanism to use if --user and --password-file are given without --mechanism. l has
+// the settings of the properties file, and may be nil.
+//
+// If the file lacks a user or a password, the flags complete it, and its mechanism applies. If the file has both,
+// the flags replace its user, and the result is SCRAM-SHA-512. The file's mechanism may not work for the new user:
+// PLAIN, for example, may check Iggy's users instead of the gateway's.
 func (l *loginSettings) mechanismForFlags() string {
 	if l == nil || l.user != "" && l.password != "" {
 		return mechanismSHA512

@@ -81,8 +81,8 @@ func afterAccepting(ctx context.Context, admin adminClient, topic string, partit
 // only returns the description, as an error message, and an unclean election also accepts the loss.
 // accept selects the unclean election.
 func resolveLoss(ctx context.Context, admin adminClient, topic string, partition int32, accept bool) (string, error) {
-	// A Kafka broker would really elect a leader, unless the preferred one leads already. Otherwise,
-	// send the request only for a failed partition.
+	// On a Kafka broker, the request would really elect a leader, unless the preferred replica already leads. So if
+	// another replica leads, send the request only if the partition fails with a storage error.
 	topics, err := admin.ListTopics(ctx, topic)
 	if err != nil {
 		return "", err

@@ -10,8 +10,9 @@ import (
 	"github.com/iggykafka/gateway/internal/replication/migrate"
 )
 
-// migrateAccept returns the "migrate accept" command. A source that has lost records may have been restored
-// from a backup, so its replica does not let it roll anything back until the operator agrees.
+// migrateAccept returns the "migrate accept" command. A source that has lost records may have been restored from a
+// backup, and then has outdated ACLs, quotas, users and commits too. Its replica therefore stops copying such
+// changes, until the operator allows them with this command.
 func migrateAccept(o *migrateOptions) *cobra.Command {
 	return &cobra.Command{
 		Use: "accept", Short: "Resume copying ACLs, quotas, users and offset rewinds after a source's loss", Args: none,

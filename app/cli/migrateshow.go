@@ -142,8 +142,9 @@ type migrateState struct {
 	target  string // the arguments with which other commands reach the target
 }
 
-// showRecopy gives the command that replaces the stale copies. No run does that by itself, because a
-// copy may have the last of some records, and the source can fail before they are copied again.
+// showRecopy prints the commands that save and delete the stale copies, so that a run copies those topics again. A
+// run never does that by itself: a stale copy may be the only one of some records, and the source may fail before
+// the topic has been copied again.
 func (s migrateState) showRecopy(t *table) {
 	var stale, precious []string
 	for _, topic := range s.Topics {

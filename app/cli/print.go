@@ -63,7 +63,8 @@ func (o *options) print(w io.Writer, output result) error {
 // such characters, because names come from other clients and error messages from servers.
 func Printable(text string) string { return escape.Text(text) }
 
-// printableMessage is [Printable] for text that may quote an error, and is no record.
+// printableMessage is [Printable] for a message, which may quote an error. It also replaces outdated names of
+// Kafka's errors, so it must not be used for the contents of records.
 func printableMessage(text string) string { return Printable(protocol.WithCurrentErrorNames(text)) }
 
 // WriteJSON writes a value as indented JSON. Control and invisible characters are written as JSON

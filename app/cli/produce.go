@@ -181,8 +181,9 @@ func (p *producer) applyFlags(r *kgo.Record) {
 	}
 }
 
-// maxRequestBytes returns the size limit of a request. The client would otherwise send a batch of every partition at
-// once, and a slow link would bring no acknowledgement for minutes. Several requests in flight keep a fast link busy.
+// maxRequestBytes returns the size limit of a Produce request. Without a limit, the client would put a batch of
+// every partition into one request, which a slow link would not get acknowledged for minutes. The limit does not
+// slow a fast link down, because several requests are in flight at once.
 func (p *producer) maxRequestBytes() int32 {
 	const headerBytes = 4 << 10
 	return int32(max(p.maxBytes, 1<<20)) + headerBytes // #nosec G115 -- checkFlags limits it to 64 MiB

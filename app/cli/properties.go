@@ -161,7 +161,7 @@ func (p clientProperties) librdkafkaTLS(c *tls.Config) error {
 // hasCertificate reports whether librdkafka's properties have a client certificate.
 func (p clientProperties) hasCertificate() bool { return p[p.inlineOrFile("ssl.certificate")] != "" }
 
-// replaceKey takes that certificate's private key from a file.
+// replaceKey makes librdkafka's client certificate use the private key in file.
 func (p clientProperties) replaceKey(file string) {
 	delete(p, "ssl.key.pem")
 	p["ssl.key.location"] = file
@@ -175,7 +175,9 @@ func (p clientProperties) inlineOrFile(prefix string) string {
 	return prefix + ".location"
 }
 
-// librdkafkaKeyPair takes two names from inlineOrFile. If the key's is not set, the key follows the certificate.
+// librdkafkaKeyPair loads a client certificate and its private key. The arguments are the names of the properties
+// that have them, as inlineOrFile returns them. If the key's property is not set, the key is read from the same PEM
+// text as the certificate.
 func (p clientProperties) librdkafkaKeyPair(certificateName, keyName string) (tls.Certificate, error) {
 	read := func(name string) ([]byte, error) {
 		if strings.HasSuffix(name, ".pem") {

@@ -28,7 +28,7 @@ const (
 // registryFlags holds the flags with the address and credentials of a schema registry.
 type registryFlags struct {
 	schemas.Settings
-	prefix string // of the flags' names, if it is not "registry"
+	prefix string // begins the names of the flags; empty means "registry"
 }
 
 func (r *registryFlags) flag() string { return cmp.Or(r.prefix, "registry") }
@@ -90,7 +90,7 @@ func (r registryFlags) client(timeout time.Duration) (registry *schemas.Registry
 	return registry, err
 }
 
-// check returns an error if the flags are not fit for a profile.
+// check validates the flags without contacting the registry, before they are saved in a profile.
 func (r registryFlags) check() error {
 	if r.Settings == (schemas.Settings{}) || r.Settings == (schemas.Settings{URL: builtinRegistry}) {
 		return nil

@@ -54,7 +54,11 @@ func hostOfSeed(seed string) string {
 	return strings.Trim(seed, "[]")
 }
 
-// at returns the flags for the registry of one broker, once that has shown that it is the cluster's.
+// at asks one broker for the address of its registry, and returns the flags for that registry.
+//
+// The broker also returns a digest. at probes the address without credentials, and accepts it only if the response
+// has the same digest. If the registry requires authentication and the flags have no credentials, it gets those of
+// the cluster, but only over HTTPS or on loopback.
 func (r registryFlags) at(ctx context.Context, o *options, broker *kgo.Broker, host string) (registryFlags, error) {
 	address, digest, err := registryaddress.Ask(ctx, broker, host)
 	if err != nil {

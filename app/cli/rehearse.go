@@ -20,7 +20,10 @@ import (
 	"github.com/iggykafka/gateway/internal/health/rehearsal/anomaly"
 )
 
-// progressLineEvery paces the progress of a rehearsal where there is no terminal for a status line.
+// This file has the command "rehearse". Package rehearsal runs the clients and judges the result, while the operator
+// causes a fault in the cluster.
+
+// progressLineEvery is the interval between progress lines if standard error is not a terminal.
 const progressLineEvery = 30 * time.Second
 
 func rehearse(o *options) *cobra.Command {
@@ -111,10 +114,11 @@ func (o *options) runRehearsal(c *cobra.Command, config rehearsal.Config) (rehea
 	return rehearsal.Run(attended, config)
 }
 
-// untilTerminalCloses makes a hangup act like Ctrl-C, unless nohup has it ignored. By default, it kills
-// the process before that can delete its topic, and so does a write to a pipe whose reader is gone.
+// untilTerminalCloses returns a context that also ends on SIGHUP, unless that signal is ignored, as under nohup. By
+// default, SIGHUP would kill the process before the rehearsal has deleted its topic. So would a write to a pipe
+// whose reader is gone, so SIGPIPE is caught too.
 func untilTerminalCloses(ctx context.Context) (_ context.Context, stop func()) {
-	// SIGPIPE must end nothing, because a connection to a failed broker raises it too.
+	// SIGPIPE must not end the context, because a write to a failed broker's connection raises it too.
 	brokenPipe := make(chan os.Signal, 1)
 	signal.Notify(brokenPipe, syscall.SIGPIPE)
 	stopHangups := func() {}

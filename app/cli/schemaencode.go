@@ -117,7 +117,8 @@ func (f *fieldEncoder) warnOfOtherSchema(r *inputRecord, source *schemas.Schema,
 		"choose a version with --%[1]s-version, or %[4]s", f.name, source, f.encoder.ID(), copyRaw))
 }
 
-// copyRaw names the empty flag, because a profile's registry applies without it.
+// copyRaw is the advice for copying records without decoding them. It names an empty --registry, because a profile's
+// registry would apply if the flag were left out.
 const copyRaw = "copy the bytes by giving consume and produce --registry ''"
 
 // encode replaces the JSON in data, which is the record's key or value, with its serialized form. A

@@ -50,7 +50,8 @@ func (s *schemaCommands) reading(work schemaAction) func(*cobra.Command, []strin
 	})
 }
 
-// writing returns the RunE of a subcommand that needs the registry's own listener.
+// writing returns the RunE of a subcommand that changes the registry. Such a command needs the registry's HTTP
+// listener, whereas one that only reads can use the topic _schemas.
 func (s *schemaCommands) writing(work schemaAction) func(*cobra.Command, []string) error {
 	return s.runLocally(func(c *cobra.Command, args []string) (result, error) {
 		s.runningCommand = c

@@ -128,8 +128,9 @@ func warnOfSubject(notes io.Writer, subject, warning string) {
 	}
 }
 
-// warnOfOlderVersion tells an author who wants to return to an earlier schema that nothing has changed.
-// A user who may register but not read gets no warning.
+// warnOfOlderVersion warns if the schema that was just registered already was an older version of its subject. A
+// user who meant to return to that schema would otherwise not notice that the latest version is unchanged. A user
+// who may register but not read gets no warning.
 func warnOfOlderVersion(ctx context.Context, notes io.Writer, registry *schemas.Registry, v schemas.Version) {
 	latest, err := registry.Version(ctx, v.Subject, schemas.Latest, false)
 	if err != nil || v.Version == 0 || latest.Version <= v.Version {
@@ -139,8 +140,9 @@ func warnOfOlderVersion(ctx context.Context, notes io.Writer, registry *schemas.
 		v.Version, latest.Version, adviseReturn(ctx, registry, v, latest))
 }
 
-// adviseReturn says how to make an older version the latest. Nothing undoes a deletion, and the version's
-// applications cannot start if the registry then refuses their schema, so it checks that first.
+// adviseReturn says how to make the older version v the latest again. The way is to delete v and register its schema
+// anew. But a deletion cannot be undone, and if the registry then refuses the schema, the applications that use it
+// cannot start. So adviseReturn suggests that way only after checking that the registry would accept it.
 func adviseReturn(ctx context.Context, registry *schemas.Registry, v, latest schemas.Version) string {
 	keep := fmt.Sprintf("so keep version %d, which its applications need; "+
 		"to return to it, soft-delete the later versions once no application uses them", v.Version)

@@ -14,14 +14,15 @@ import (
 	"github.com/iggykafka/gateway/internal/util/network"
 )
 
-// shortcut keeps a command that runs beside a single gateway at its bootstrap address. In a
-// container, the advertised one is often a port of the host, which cannot be reached from inside.
+// shortcut lets a command in a gateway's container reach that gateway. The gateway often advertises a port of the
+// container's host, which cannot be reached from inside. So if the cluster has a single broker, the command dials
+// its bootstrap address (the seed) in place of the advertised one.
 type shortcut struct {
 	local string   // the address of the gateway whose environment the command shares, or ""
 	seeds sync.Map // the address to dial, by advertised address
 }
 
-// learn asks a local seed for the address that it advertises.
+// learn asks the client's only seed which address it advertises, if that seed is the local gateway or on loopback.
 func (s *shortcut) learn(ctx context.Context, client *kgo.Client) {
 	seeds, _ := client.OptValue(kgo.SeedBrokers).([]string)
 	if s.local == "" || len(seeds) != 1 {
@@ -47,8 +48,8 @@ func (s *shortcut) resolve(address string) string {
 	return address
 }
 
-// warnings names the bypassed addresses that accept no connection. They are no failures, because a
-// mapped port cannot be told from a wrong one.
+// warnings returns a warning for each advertised address that the shortcut avoids and that accepts no connection.
+// That is not a failure, because from inside a container a mapped port looks the same as a wrong address.
 func (s *shortcut) warnings(ctx context.Context) (findings []clusterhealth.Finding) {
 	dialer := net.Dialer{Timeout: time.Second}
 	for key := range s.seeds.Range {

@@ -10,9 +10,9 @@ import (
 // slowLinkRate is the payload that a link of 1 Mbit/s can be relied on to carry, in bytes per second.
 const slowLinkRate = 100_000
 
-// watchdog calls a function if records are in flight and none is acknowledged for a while. That is the timeout, and then
-// the time that a slow link needs for their upload. It does not time each record, because a throttled producer has a
-// long queue.
+// watchdog detects that "produce" is stuck. It calls expired if records are in flight and none is acknowledged
+// within the timeout, plus the time that a slow link needs to upload them. It does not time each record, because a
+// throttled producer has a long queue.
 type watchdog struct {
 	timeout   time.Duration
 	maxUpload int // the most bytes that must reach the brokers before one of them can acknowledge a record

@@ -43,8 +43,8 @@ func flushOnIggy(ctx context.Context, admin *kadm.Client, topics []string) []Fin
 			"on Iggy 0.9 or later, create the topics with these configs or with iggy.durability: fsync; then remove these topic configs")}
 }
 
-// isStateTopic reports whether a topic holds the state of a replica or a migration. That is created with
-// flush.messages, so it is synced wherever Iggy can do that for one topic.
+// isStateTopic reports whether a topic holds the state of a replica or a migration. Such a topic is created with
+// flush.messages, so it is synced wherever Iggy can sync a single topic, and needs no warning.
 func (s Setup) isStateTopic(name string) bool {
 	return name == mirror.DefaultStateTopic || name == s.StateTopic
 }

@@ -14,7 +14,7 @@ import (
 	"github.com/iggykafka/gateway/internal/replication/replicastatus"
 )
 
-// This file presents the verdict of a gateway with replica.source.
+// This file reports the status of a replica, which is a gateway with replica.source.
 
 // shownMirrors is the maximum number of mirrors that the report lists by name.
 const shownMirrors = 10
@@ -24,7 +24,8 @@ var (
 	notRestarted      = found("replica", Fail, "replica.source is set, but the running gateway is no replica", "restart the gateway")
 )
 
-// replica asks a cluster as a client. It finds nothing if the cluster is no replica.
+// replica asks the cluster for its replica status, as a Kafka client. It returns no finding if the cluster is no
+// replica and is not configured as one.
 func (s Setup) replica(ctx context.Context, client *kgo.Client) []Finding {
 	if s.wouldBeDenied() {
 		return s.localReplica(ctx)
@@ -68,7 +69,7 @@ func replicaFindings(status *replicastatus.Status) []Finding {
 	if status.State == replicastatus.Promoted {
 		summary = found("replica", Note, summary.Text, "give this gateway a replica of its own, unless it has one")
 	} else if !status.Healthy() {
-		summary.Status = Note // the problems fail
+		summary.Status = Note // the findings for its problems, below, report the failure
 	}
 	findings := []Finding{summary}
 	if len(status.Mirrors) > 0 {

@@ -42,7 +42,8 @@ func (s Setup) sizeLimit(ctx context.Context, admin *kadm.Client) []Finding {
 	return previewLimit(store)
 }
 
-// describeStore returns what a client can know of a store: each partition is one segment of unknown age.
+// describeStore builds a model of the store from what a client can find out. A client sees only the size of each
+// partition, so the model has one segment of unknown age for each.
 func (s Setup) describeStore(ctx context.Context, admin *kadm.Client) (store sizelimit.Store, _ error) {
 	dirs, err := admin.DescribeAllLogDirs(ctx, nil)
 	partitions := map[string][]sizelimit.Partition{}
@@ -80,8 +81,8 @@ func (s Setup) describeStore(ctx context.Context, admin *kadm.Client) (store siz
 	return store, err
 }
 
-// previewLimit names the topics that a limit takes from. Which of them loses how much depends on when their
-// records were written, which only the store knows.
+// previewLimit reports about how much the limit would delete, and from which topics. It cannot say how much each
+// topic would lose, because that depends on when its records were written, which only the store knows.
 func previewLimit(store sizelimit.Store) []Finding {
 	slices.SortStableFunc(store.Topics, func(a, b sizelimit.Topic) int { return cmp.Compare(b.Size(), a.Size()) })
 	plan := sizelimit.Decide(store)

@@ -42,8 +42,8 @@ func (s Setup) readiness(ctx context.Context) string {
 	return string(body)
 }
 
-// withoutListener returns a finding if the gateway on this machine runs, but has no Kafka listener.
-// On Iggy, that is so while it stands by, waits for the server, or cannot join the controller.
+// withoutListener returns a finding if the gateway on this machine runs, but accepts no Kafka connections. On Iggy,
+// that happens while it is a standby, waits for the Iggy server, or cannot join the controller.
 func (s Setup) withoutListener(ctx context.Context) (_ Finding, ok bool) {
 	if len(s.Bootstrap) > 0 || !s.Standby && s.Storage != "iggy" {
 		return Finding{}, false

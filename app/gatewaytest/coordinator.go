@@ -16,16 +16,20 @@ import (
 	"github.com/iggykafka/gateway/plugin/schemaregistry"
 )
 
+// This file puts a test's own coordinator into a gateway. fx allows only one provider of a type, and one decorator
+// of it in each module. How to add the coordinator therefore depends on what the test's other options provide and
+// decorate, which accepts finds out by trying.
+
 // fixedCoordinator is the coordinator that a test has passed to Coordinator.
 type fixedCoordinator struct{ inner coordinator.Coordinator }
 
-// in returns the options of a gateway with f in the place of its list's coordinator. A nil list is the standard one.
+// in returns g with f in the place of the coordinator in g.list. A nil list stands for the standard modules.
 func (f *fixedCoordinator) in(g graph) graph {
 	// Plugins provide their decorators through package chain. chain.Applies declares that this
 	// module is the one that wraps the coordinator in them.
 	applies := chain.Applies[coordinator.Coordinator]()
 	module := fx.Module("gatewaytest", applies, fx.Provide(f.decorated))
-	// The function does not ask for the list's coordinator, so fx never creates that.
+	// f.decorated does not depend on the list's coordinator, so fx never creates that coordinator.
 	replace := fx.Options(applies, fx.Decorate(f.decorated))
 	switch {
 	case g.list == nil:
@@ -40,7 +44,8 @@ func (f *fixedCoordinator) in(g graph) graph {
 	return g
 }
 
-// below moves a gateway into a module, so that its decorators get the results of those in top.
+// below moves the whole gateway into an fx module, and puts top outside it. The decorators of the gateway then wrap
+// the results of those in top. Options that fx does not allow in a module stay outside.
 func (g graph) below(top fx.Option) graph {
 	inside := []fx.Option{g.base, g.list}
 	var outside []fx.Option

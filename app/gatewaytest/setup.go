@@ -42,7 +42,7 @@ func newSetup(opts []fx.Option) setup {
 	s.config.Storage.Backend = string(chosen.Memory)
 	s.config.Groups.InitialRebalanceDelay = 0
 	dev := slices.ContainsFunc(opts, isDev)
-	if dev { // the store depends on which of these two the options set
+	if dev { // clear both, so that chooseDevStore can tell which of them the options have set
 		s.config.Storage.Backend = ""
 		s.config.Storage.Dir = ""
 	}
@@ -69,8 +69,8 @@ func (s *setup) chooseDevStore() {
 		}
 		return
 	}
-	// Development mode takes a key with its default value for one that is not set, and the
-	// directory may happen to be the default one.
+	// Development mode treats a key that has its default value as not set. The test's directory may happen to be the
+	// default one, so make the path absolute, which differs from the default.
 	if absolute, err := filepath.Abs(storage.Dir); err == nil {
 		storage.Dir = absolute
 	}
@@ -81,9 +81,9 @@ func (s *setup) chooseDevStore() {
 
 // graph holds the fx options of a gateway.
 type graph struct {
-	base  fx.Option // the configuration and the logger
-	list  fx.Option
-	added []fx.Option
+	base  fx.Option   // the configuration and the logger
+	list  fx.Option   // the gateway's modules; nil stands for gateway.Plugins()
+	added []fx.Option // the modules that the test adds
 }
 
 // graph returns the options of a gateway that writes to log.

@@ -41,8 +41,10 @@ type heap struct {
 	files     uint64 // current size of the memory backend's files
 }
 
-// worthCollecting reports whether to force a collection: there is much garbage, and at the allocation
-// rate since the previous snapshot no regular collection is due soon. Deleted files are garbage that was live.
+// worthCollecting reports whether to force a collection. That is so if there is much garbage and, at the allocation
+// rate since the previous snapshot, no regular collection is due soon. It is also so if the memory backend has
+// deleted enough files: the last collection counted them as live, so the heap statistics do not show them as
+// garbage.
 func (h heap) worthCollecting(before heap) bool {
 	if before.files >= h.files+minGarbage {
 		return true

@@ -113,8 +113,9 @@ func percentFor(used, limit uint64) int {
 	return int(min(max(headroom, minPercent), maxPercent)) // #nosec G115 -- between the two
 }
 
-// percentBeside is percentFor for a heap of which some bytes are files in memory. They hold no pointers
-// and cost a collection little, so the heap may grow only by what the rest of it is allowed.
+// percentBeside is percentFor for a heap that includes the memory backend's files. Those hold no pointers and cost a
+// collection little, so only the rest of the heap, the working set, earns room to grow. For example, with 900 MiB of
+// files and a working set of 100 MiB that may grow by 400%, the result is 40% of the whole.
 func percentBeside(files, used, limit uint64) int {
 	if files == 0 || used <= minWorkingSet {
 		return percentFor(used, limit)

@@ -1,5 +1,5 @@
-// Package backup is the client side of "storage backup". It asks a running gateway for an archive, checks
-// that as it arrives, and stores it. It also reads archives for "storage restore".
+// Package backup is the client side of "storage backup". It asks a running gateway for an archive, checks the
+// archive as it arrives, and stores it. It also reads archives for "storage restore".
 package backup
 
 import (
@@ -31,7 +31,7 @@ type Request struct {
 	Stall *StallNotice
 }
 
-// ToStream writes the archive to a stream, such as standard output. It syncs one that is a file.
+// ToStream writes the archive to a stream, such as standard output. If the stream is a regular file, it syncs it.
 func (r Request) ToStream(ctx context.Context, to io.Writer) (none archive.Manifest, _ error) {
 	r.Stall.await(forStore)
 	conn, err := r.dial()

@@ -38,7 +38,8 @@ func (r Request) ToFile(ctx context.Context, path string) (none archive.Manifest
 	return manifest, syncDir(dir)
 }
 
-// isInside reports whether a directory is known to be root, or below it.
+// isInside reports whether dir is known to be root, or below it. It walks up through "..", so that symbolic links do
+// not mislead it, until a directory is its own parent.
 func isInside(dir, root string) bool {
 	rootInfo, _ := os.Stat(root)
 	for below := os.FileInfo(nil); ; dir += "/.." {

@@ -16,7 +16,7 @@ import (
 )
 
 const (
-	// keepFree is the space that an archive must leave if it is known to be on the store's file system.
+	// keepFree is the free space that must remain after the archive, if that is written to the store's file system.
 	keepFree = sizelimit.MaxReserve
 	// stepSize is the number of bytes between two checks of that space.
 	stepSize = 4 << 20
@@ -26,15 +26,15 @@ const (
 type output struct {
 	ctx      context.Context
 	to       io.Writer
-	file     *os.File   // to, if that is a regular file
-	shared   string     // a directory of the store on the file's file system, if there is one
+	file     *os.File   // the same as to if that is a regular file, and otherwise nil
+	shared   string     // a directory of the store on the same file system as file, or ""
 	pipe     *pipeGuard // nil if to is a regular file
 	stall    *StallNotice
 	progress func(written, total int64)
 
 	written, total int64
-	stepped        int64 // written at the last step
-	err            error // the first one, which a buffered reader may drop
+	stepped        int64 // the value of written at the last check of the space
+	err            error // the first error; it is kept because the archive's buffered reader may drop it
 }
 
 func newOutput(ctx context.Context, r Request, to io.Writer) *output {
@@ -79,7 +79,8 @@ func (o *output) Write(b []byte) (n int, _ error) {
 // AddKey implements archive.Sink.
 func (*output) AddKey(_, _ []byte) error { return nil }
 
-// AddSegment implements archive.Sink. Write gets the bytes, so it only notes that the segment has arrived.
+// AddSegment implements archive.Sink. The archive's bytes reach the output through Write, so AddSegment only tells
+// the pipe guard that the segment has arrived.
 func (o *output) AddSegment(s archive.Segment, content io.Reader) error {
 	_, err := io.Copy(io.Discard, content)
 	if o.pipe != nil {

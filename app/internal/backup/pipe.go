@@ -21,17 +21,23 @@ import (
 // freeingTime is how long a file system may take to free the space of a deleted file.
 const freeingTime = 2 * time.Second
 
-// pipeGuard notices that a pipe leads to the store's own file system, before the size limit deletes live records for
-// the archive. Little free space does not show that, because a nearly full volume needs backups too, and its store may
-// grow meanwhile. So files outside the store must also have taken a quarter of the space that was free at the start.
+// pipeGuard stops a backup that goes through a pipe to the store's own file system. Such an archive could fill the
+// volume, and the size limit would then delete live records to make room for it.
+//
+// The command cannot see where a pipe leads, so the guard infers that from the free space. Little free space alone
+// proves nothing: a nearly full volume needs backups too, and its store may grow meanwhile. So the guard stops the
+// backup only if the free space is below the reserve, and files outside the store have also taken a quarter of the
+// space that was free at the start.
 type pipeGuard struct {
 	volume    storeVolume
-	reserve   int64
-	allowance int64 // what other files may take
+	reserve   int64 // the free space below which the guard looks for the cause
+	allowance int64 // the space that files outside the store may take
 	capacity  int64 // the free space plus the store's files, at the start
-	// uncopied has the sizes of the segments that have yet to arrive. If the gateway deletes one, it keeps its space.
+	// uncopied has the sizes of the segments that have yet to arrive. If the gateway deletes such a segment, its
+	// space stays in use for the backup, and so still counts as the store's.
 	uncopied map[string]int64
-	// Listing a large store is slow, so that waits until the archive has grown, or the free space has fallen, to these.
+	// Listing a large store's files is slow. The guard lists them again only once the archive has grown to
+	// dueWritten bytes, or the free space has fallen to dueFree, which is when the allowance may be used up.
 	dueWritten, dueFree int64
 }
 

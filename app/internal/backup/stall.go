@@ -13,8 +13,8 @@ const (
 	forTarget = "the disk or the program that takes the archive"
 )
 
-// StallNotice says what a backup waits for, after a minute without progress. It sets no deadline, because a volume
-// that hangs may return.
+// StallNotice prints what a backup is waiting for, after a minute without progress. The backup has no deadline,
+// because a volume that hangs may recover.
 type StallNotice struct {
 	timer *time.Timer
 

@@ -85,11 +85,12 @@ func (s Selector) Apply(flags *pflag.FlagSet) (note string, err error) {
 	return escape.Text(fmt.Sprintf("kafka-gateway: note: using profile %s (%s)", name, at)) + "\n", nil
 }
 
-// choose returns the name of the profile and what names it. The origin is empty if none applies.
+// choose returns the name of the profile to use. origin says what has selected it, for error messages: a flag, an
+// environment variable, or "the current profile". origin is empty if no profile applies.
 //
-// Only a profile on the command line is combined with another address. Otherwise its password would
-// go to a host for which the user never meant it. --command-config counts as an address, because
-// it can hold one, and can be a pipe that must not be read twice.
+// If the command has an address from another source, a profile applies only if a flag names it. Otherwise the
+// profile's password would go to a host for which the user never meant it. --command-config counts as such a source
+// without being read: the file may have an address, and may be a pipe that must not be read twice.
 func (s Selector) choose(flags *pflag.FlagSet) (name, origin string, err error) {
 	fromVariable := config.Getenv(s.Environ, s.variable())
 	addressInVariable := s.Side == "" && config.Getenv(s.Environ, AddressVar) != ""

@@ -10,10 +10,11 @@ import (
 	"github.com/iggykafka/gateway/internal/util/cgroup"
 )
 
-// smallMachine is the memory that the default budgets need at peak load.
+// smallMachine is the memory that the default budgets need at peak load. A machine with less counts as small.
 const smallMachine = 2304 << 20
 
-// MemoryLimit returns Limits.Memory as a memlimit.Provider, which tells a failed read from no limit.
+// MemoryLimit returns Limits.Memory in the form of a memlimit.Provider. Unlike Detect, it returns an error if the
+// cgroup's limit cannot be read.
 func MemoryLimit() (uint64, error) {
 	if limits := Detect(); limits.SmallMachine {
 		return uint64(limits.Memory), nil // #nosec G115 -- positive
@@ -21,8 +22,9 @@ func MemoryLimit() (uint64, error) {
 	return cgroup.MemoryLimit()
 }
 
-// memoryLimit chooses between a cgroup's limit and a machine's memory, each of which is 0 if unknown. A small machine
-// counts unless a cgroup keeps the process within it, and a quarter of it is left to the operating system.
+// memoryLimit returns the memory that the process should stay within, or 0 for no limit. Each argument is 0 if it is
+// unknown. The result is the cgroup's limit, unless the machine is small and no cgroup keeps the process within its
+// memory. It is then three quarters of that memory, which leaves a quarter to the operating system.
 func memoryLimit(ofCgroup, machine int64) (limit int64, ofMachine bool) {
 	small := 0 < machine && machine < smallMachine
 	if small && (ofCgroup == 0 || ofCgroup > machine) {

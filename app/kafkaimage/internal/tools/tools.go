@@ -116,7 +116,7 @@ type call struct {
 	dialOnce  func(ctx context.Context, protocol, address string) (net.Conn, error)
 }
 
-// alias lets flags have other names too. names maps those to their own.
+// alias gives flags further names. names maps each alias to the flag's own name.
 func (c *call) alias(names map[string]string) {
 	c.flags.SetNormalizeFunc(func(_ *pflag.FlagSet, name string) pflag.NormalizedName {
 		if own, ok := names[name]; ok {
@@ -133,7 +133,7 @@ func (c *call) warnOfProperty(prefix, flag string) {
 	}
 }
 
-// parse reads the command line, which may have so many arguments besides its flags.
+// parse reads the command line. arguments is the maximum number of arguments besides the flags.
 func (c *call) parse(arguments int) error {
 	addresses := c.flags.StringSliceP("bootstrap-server", "b", nil, "the broker's `host:port`")
 	if err := c.flags.Parse(c.args); err != nil {
@@ -204,7 +204,7 @@ func retry(ctx context.Context, try func() error) error {
 // properties are the values of a flag that takes name=value.
 type properties map[string]string
 
-// override replaces defaults. It refuses a name that has none.
+// override applies NAME=VALUE items to p, which holds the defaults. It refuses a name that p does not have.
 func (p properties) override(items []string) error {
 	for _, item := range items {
 		name, value, _ := strings.Cut(item, "=")

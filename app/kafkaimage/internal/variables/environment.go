@@ -30,7 +30,8 @@ func (v variable) items(separator string) (items []string) {
 	return items
 }
 
-// gives returns a value of a key that follows from the variable, or from its absence.
+// gives returns a value for one of the gateway's keys, with v as its origin. If v is not set, the origin is the
+// image's default.
 func (v variable) gives(key, value string) config.Default {
 	if !v.isSet() {
 		return config.Default{Key: key, Value: value, Origin: container.DefaultOrigin}
@@ -38,7 +39,8 @@ func (v variable) gives(key, value string) config.Default {
 	return config.Default{Key: key, Value: value, Origin: "env " + v.name}
 }
 
-// environment holds Kafka's variables, and knows which have had an effect.
+// environment holds Kafka's variables, and tracks which of them the translation has used, so that the others can be
+// reported as ignored.
 type environment struct {
 	all       []variable // sorted by name
 	bySetting map[string]variable
@@ -86,7 +88,7 @@ func (e *environment) spellings(setting string) []variable {
 	return slices.DeleteFunc(slices.Clone(e.all), func(v variable) bool { return v.setting() != setting })
 }
 
-// take is peek for a variable that has an effect.
+// take is like peek, but also marks the variable as used.
 func (e *environment) take(settings ...string) variable {
 	v := e.peek(settings...)
 	delete(e.unused, v.name)

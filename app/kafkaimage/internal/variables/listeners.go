@@ -50,7 +50,8 @@ func (t *translator) endpoints(v variable) (all []endpoint) {
 	return all
 }
 
-// requirePlaintext refuses a listener with another protocol. unmapped is its protocol if the map has none.
+// requirePlaintext refuses a listener whose protocol is not PLAINTEXT, because the image sets up neither TLS nor
+// SASL from Kafka's settings. unmapped is the listener's protocol if listener.security.protocol.map lacks it.
 func (t *translator) requirePlaintext(e endpoint, unmapped string) {
 	protocols := map[string]variable{}
 	t.env.take(protocolMap)
@@ -77,10 +78,13 @@ func (t *translator) requirePlaintext(e endpoint, unmapped string) {
 	}
 }
 
-// listeners translates the listeners. That on port 9092, or else the first, becomes the gateway's default one.
+// listeners translates Kafka's listeners to the gateway's. The listener on port 9092, or else the first one, becomes
+// the gateway's default listener.
 func (t *translator) listeners() {
+	// A setting can have two variables, with and without CFG_, and only one of them is used. Check the listeners of
+	// both, so that TLS or SASL is refused even in the variable that is overridden.
 	for _, v := range slices.Concat(t.env.spellings("listeners"), t.env.spellings("advertised.listeners")) {
-		t.endpoints(v) // even the one that is overridden must ask for no protection
+		t.endpoints(v)
 	}
 	advertised := t.endpoints(t.env.take("advertised.listeners"))
 	bound := t.boundEndpoints(advertised)
@@ -101,8 +105,8 @@ func (t *translator) listeners() {
 	}
 }
 
-// boundEndpoints returns where to listen. Without a variable, Confluent's and Apache's images take the
-// advertised ports, whereas Bitnami's stays on its default.
+// boundEndpoints returns the addresses to listen on. If KAFKA_LISTENERS is not set, it does what Kafka's images do:
+// Confluent's and Apache's listen on the advertised ports, whereas Bitnami's stays on its default port.
 func (t *translator) boundEndpoints(advertised []endpoint) (bound []endpoint) {
 	if v := t.env.take("listeners"); v.isSet() {
 		bound = t.endpoints(v)

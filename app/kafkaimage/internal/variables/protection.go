@@ -8,8 +8,9 @@ import (
 	"strings"
 )
 
-// The gateway must never run with less protection than was asked for. These messages show no value,
-// because some are passwords.
+// A user who asks for TLS, SASL or an authorizer must never get a gateway without it. So the translation refuses the
+// variables that ask for protection which it cannot set up, instead of ignoring them. These messages do not show the
+// variable's value, because some values are passwords.
 const (
 	asksForSASL = "asks for SASL, which this image does not set up from Kafka's settings; " +
 		"remove it, and set the keys protocol, sasl.mechanisms and sasl.users_file, as in KAFKA_GATEWAY_PROTOCOL; docs/tasks/secure.md#sasl-for-tests has an example"

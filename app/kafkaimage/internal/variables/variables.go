@@ -89,7 +89,8 @@ func (t *translator) duration(v variable) time.Duration {
 	return min(time.Duration(max(t.number(v), -1)), forever/unit) * unit
 }
 
-// brokerConfigs translates the settings that have a key. Their order lets node.id override broker.id.
+// brokerConfigs translates the broker settings that have an equivalent key in the gateway. It goes through them in
+// alphabetical order, so node.id overrides broker.id.
 func (t *translator) brokerConfigs(keys map[string]string) {
 	for _, setting := range slices.Sorted(maps.Keys(keys)) {
 		v := t.env.peek(setting)
@@ -121,7 +122,7 @@ func (t *translator) brokerConfigs(keys map[string]string) {
 // topicDefaults translates settings such as log.retention.hours. The finest unit wins, as in Kafka.
 func (t *translator) topicDefaults(catalog *topicconfig.Catalog) {
 	for _, d := range catalog.Definitions() {
-		if d.Broker == "" || d.Name == topicconfig.MaxMessageBytes { // the latter has a key
+		if d.Broker == "" || d.Name == topicconfig.MaxMessageBytes { // max.message.bytes is translated by brokerConfigs
 			continue
 		}
 		stem := strings.TrimSuffix(d.Broker, ".ms")
