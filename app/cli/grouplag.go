@@ -61,7 +61,8 @@ func readLogBounds(ctx context.Context, admin adminClient, topics []string) (b l
 	if b.topics, err = admin.ListTopicsWithInternal(ctx, topics...); err != nil {
 		return b, err
 	}
-	if topics = slices.DeleteFunc(topics, func(name string) bool { return b.topics[name].Err != nil }); len(topics) == 0 {
+	topics = slices.DeleteFunc(topics, func(name string) bool { return b.topics[name].Err != nil })
+	if len(topics) == 0 {
 		return b, nil
 	}
 	if b.starts, err = withShardErrors(admin.ListStartOffsets(ctx, topics...)); err == nil {

@@ -104,12 +104,14 @@ func (a *connectionAttempt) connectToFastest(ctx context.Context, addresses []st
 			if client, errs[i] = a.connect(ctx, []string{address}, nil); errs[i] != nil {
 				return
 			}
-			if cancel(); !fastest.CompareAndSwap(nil, client) {
+			cancel()
+			if !fastest.CompareAndSwap(nil, client) {
 				client.Close()
 			}
 		})
 	}
-	if all.Wait(); fastest.Load() == nil {
+	all.Wait()
+	if fastest.Load() == nil {
 		return nil, errors.Join(errs...)
 	}
 	return fastest.Load(), nil

@@ -121,7 +121,8 @@ func (d recordDecoder) fields(what string, renamed map[string]string, field func
 		if !isName {
 			return err
 		}
-		if name = cmp.Or(renamed[strings.ToLower(name)], strings.ToLower(name)); slices.Contains(seen, name) {
+		name = cmp.Or(renamed[strings.ToLower(name)], strings.ToLower(name))
+		if slices.Contains(seen, name) {
 			return fmt.Errorf("%s has the field %q twice", what, name)
 		}
 		seen = append(seen, name)

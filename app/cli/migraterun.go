@@ -179,7 +179,8 @@ func showProgress(d display, p *migrate.Progress) (stop func()) {
 	return tasks.Repeat(time.Second, func() {
 		ticks++
 		text := m.add(reading{time.Now(), p.Records.Load(), p.Bytes.Load(), max(0, p.Remaining.Load())})
-		if d.Note(text); !d.onTerminal && ticks%linesEvery == 0 && text != lastPrinted {
+		d.Note(text)
+		if !d.onTerminal && ticks%linesEvery == 0 && text != lastPrinted {
 			d.say("copied %s", text)
 			lastPrinted = text
 		}

@@ -57,8 +57,9 @@ func (p migratePlanned) table(t *table) {
 	var offsets, bytes, targetBytes int64
 	t.row("TOPIC", "ACTION", "PARTITIONS", "OFFSETS", "SIZE", "SIZE ON TARGET")
 	for _, topic := range p.Topics {
+		t.row(topic.Name, topic.Action, topic.Partitions, topic.Offsets, byteSize(topic.Bytes), byteSize(topic.TargetBytes))
 		// The totals omit blocked topics, which a run would not copy.
-		if t.row(topic.Name, topic.Action, topic.Partitions, topic.Offsets, byteSize(topic.Bytes), byteSize(topic.TargetBytes)); topic.Action != "blocked" {
+		if topic.Action != "blocked" {
 			offsets, bytes, targetBytes = offsets+topic.Offsets, bytes+max(0, topic.Bytes), targetBytes+topic.TargetBytes
 		}
 	}
@@ -188,7 +189,8 @@ func (s migrateState) table(t *table) {
 		t.row("note: " + replicastatus.DescribeComparison(s.RecordsCompared))
 	}
 	s.showRecopy(t)
-	switch t.gap(); {
+	t.gap()
+	switch {
 	case !s.Safe:
 		t.row("Switch only the clients whose topics or groups are safe.")
 	case s.refused:

@@ -211,7 +211,9 @@ func (o *options) useProfiles(c *cobra.Command, sides []string) {
 			}
 			notes += note
 		}
-		if commits := c.Flags().Changed("group"); !slices.Contains(readOnly, c.Name()) && (c.Name() != "consume" || commits) {
+		consumesWithoutCommits := c.Name() == "consume" && !c.Flags().Changed("group")
+		changesNothing := slices.Contains(readOnly, c.Name()) || consumesWithoutCommits
+		if !changesNothing {
 			fmt.Fprint(c.ErrOrStderr(), notes)
 			return run(c, args)
 		}

@@ -92,7 +92,8 @@ func (o *options) runRehearsal(c *cobra.Command, config rehearsal.Config) (rehea
 		fmt.Fprintln(log, logged.Format(time.TimeOnly), printableMessage(event))
 	}
 	config.Progress = func(done rehearsal.Counts) {
-		if status.Note(describeCounts(done)); !onTerminal && time.Since(logged) >= progressLineEvery {
+		status.Note(describeCounts(done))
+		if !onTerminal && time.Since(logged) >= progressLineEvery {
 			config.Log("So far: " + describeCounts(done) + ".")
 		}
 	}

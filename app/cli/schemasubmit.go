@@ -56,7 +56,8 @@ func (f *schemaFile) read(c *cobra.Command, args []string) (v schemas.Version, e
 	} else if content, err = io.ReadAll(io.LimitReader(c.InOrStdin(), schemas.MaxBytes+1)); len(content) > schemas.MaxBytes {
 		err = fmt.Errorf("is larger than %d MiB", schemas.MaxBytes>>20)
 	}
-	if v.Text = string(smallfile.Text(content)); err == nil && !utf8.ValidString(v.Text) {
+	v.Text = string(smallfile.Text(content))
+	if err == nil && !utf8.ValidString(v.Text) {
 		err = errors.New("is not UTF-8")
 	}
 	if err != nil {

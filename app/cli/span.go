@@ -56,7 +56,8 @@ func (r *offsetRange) Set(text string) (err error) {
 		return r.setTimes(when, now)
 	}
 	if start, stop, found := strings.Cut(text, ":"); found && !r.toEnd {
-		if text, r.toEnd = start, stop != ""; r.toEnd {
+		text, r.toEnd = start, stop != ""
+		if r.toEnd {
 			// Limiting numbers to 63 bits leaves room to add an offset to them without overflow.
 			if r.stop, err = parse.Int(stop, 63); err != nil || strings.ContainsAny(stop, "+-") {
 				return fmt.Errorf("%q does not end in :end, an offset or @TIME", r.text)
@@ -71,7 +72,8 @@ func (r *offsetRange) Set(text string) (err error) {
 	if r.n, err = parse.Int(text, 63); err != nil {
 		return fmt.Errorf("%q is not start, end, an offset, +N, -N or @TIME", r.text)
 	}
-	if r.n = max(r.n, -r.n); r.absolute && r.stop < r.n {
+	r.n = max(r.n, -r.n)
+	if r.absolute && r.stop < r.n {
 		return fmt.Errorf("the range ends at offset %d, before it starts at %d", r.stop, r.n)
 	}
 	return nil
@@ -236,7 +238,8 @@ func (cons *consumer) resolveRanges(ctx context.Context, admin adminClient, foun
 			if err := cmp.Or(start.Err, stop.Err, end.Err); err != nil {
 				return nil, fmt.Errorf("%s/%d: %w", topic, p, simplifyError(err))
 			}
-			if u := (unreadRange{cons.offsets.firstOffset(start.Offset, end.Offset), min(end.Offset, stop.Offset, cons.offsets.stop)}); u.next < u.end || !cons.offsets.toEnd {
+			u := unreadRange{next: cons.offsets.firstOffset(start.Offset, end.Offset), end: min(end.Offset, stop.Offset, cons.offsets.stop)}
+			if u.next < u.end || !cons.offsets.toEnd {
 				unread[topicPartition{topic, p}] = u
 			}
 		}
