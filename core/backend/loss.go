@@ -5,17 +5,20 @@ import (
 	"math"
 )
 
-// LossRecovery is the optional capability of a backend that stops serving a partition whose log
-// has lost acknowledged records, because their offsets would go to other records, or that
-// reports records which are missing or unreadable in a log that it serves. Both methods
-// return the same errors as Logs.Bounds, except for the error that reports the loss.
+// LossRecovery is the optional capability to report lost records, and to let an operator accept the loss. There are two
+// kinds of loss:
+//
+//   - The end of a log is gone, although its records were acknowledged. The backend stops serving the partition,
+//     because new records would get the offsets of the lost ones.
+//   - Records within a log are missing or unreadable. The backend still serves the other records.
+//
+// Both methods return the same errors as Logs.Bounds, except for the error that reports the loss.
 type LossRecovery interface {
 	// PendingLoss returns the loss that keeps a partition from being served, or the zero Loss.
 	PendingLoss(ctx context.Context, p Partition) (Loss, error)
-	// AcceptLoss serves a partition again from where its log now ends, and returns the loss that
-	// it has accepted. It returns the zero Loss, and changes nothing, if there is none. The
-	// consent covers one loss and ends with the call, even if the call fails. principal is who
-	// gave it, for the backend's log.
+	// AcceptLoss serves a partition again from where its log now ends, and returns the loss that it has accepted. If
+	// there is none, it returns the zero Loss and changes nothing. The operator's consent covers one loss, and is not
+	// remembered after the call, even if the call fails. principal is who consented, for the backend's log.
 	AcceptLoss(ctx context.Context, p Partition, principal string) (Loss, error)
 }
 

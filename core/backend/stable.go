@@ -14,8 +14,8 @@ import (
 // remove a transaction from Aborted after its records were read.
 func (s Stable) Committed(batches []byte) (decided []byte, aborted []AbortedTransaction) {
 	find := s.AbortFinder()
-	// skipping holds the offset of the marker at which the consumer stops skipping a
-	// producer's batches.
+	// A consumer skips a producer's batches from the start of an aborted transaction until it sees the abort marker.
+	// skipping has the producers that it is skipping at this point, with the offset of that marker.
 	var skipping map[int64]int64
 	end := 0
 	for end < len(batches) {
@@ -51,6 +51,8 @@ func (s Stable) Committed(batches []byte) (decided []byte, aborted []AbortedTran
 // AbortFinder returns a function that finds the aborted transaction to which a
 // producer's batch belongs. The offsets of successive calls must not decrease.
 func (s Stable) AbortFinder() func(producerID, offset int64) (AbortedTransaction, bool) {
+	// Aborted is ordered by marker offset, but a batch must be matched by its transaction's first offset. So
+	// transactions move from rest to candidates, by producer, until no later one can start at or below the offset.
 	var (
 		rest       = s.Aborted
 		restFrom   int64 // no transaction in rest starts below it

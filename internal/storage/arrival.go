@@ -5,8 +5,9 @@ import (
 	"time"
 )
 
-// This file tells a backend when the request that it works for has arrived. What another
-// gateway has confirmed since then is recent enough for all of that request's lookups.
+// This file tells a backend when the request that it is working for arrived. A lookup may have to confirm that the
+// gateway's cached state is current, for example with another gateway. A confirmation that was obtained after the
+// request's arrival is recent enough for all lookups of that request, so it need not be repeated.
 
 type arrivalKey struct{}
 

@@ -20,13 +20,13 @@ type ConditionalAppend struct {
 	End int64
 }
 
-// ConditionalAppender is backend.Logs.Append, except that it stores nothing and returns
-// backend.ErrOffsetOutOfRange unless the log ends at a.End. The batch is stored whole or not at
-// all, and never at another offset, even if it is delayed beyond a change of leader. On a backend
-// with backend.TopicFormats, it returns errors.ErrUnsupported unless the topic has the batch format.
+// ConditionalAppender is like backend.Logs.Append, except that it stores nothing and returns
+// backend.ErrOffsetOutOfRange unless the log ends at a.End. The batch is stored whole or not at all, and never at
+// another offset, even if it is delayed beyond a change of leader. On a backend with backend.TopicFormats, it returns
+// errors.ErrUnsupported unless the topic has the batch format.
 //
-// A backend offers the capability by embedding a ConditionalAppender. Under an unexported alias, that adds
-// nothing to its API.
+// A backend offers the capability by embedding a ConditionalAppender, whose unexported method ConditionalAppenderOf
+// looks for. A public backend embeds it under an unexported alias, so that its API does not grow.
 type ConditionalAppender func(ctx context.Context, a ConditionalAppend) error
 
 func (f ConditionalAppender) conditional() ConditionalAppender { return f }
@@ -39,7 +39,8 @@ func ConditionalAppenderOf(b backend.Backend) ConditionalAppender {
 	return nil
 }
 
-// CheckEnd returns the error of a ConditionalAppender for a log that ends at end.
+// CheckEnd checks the condition of a ConditionalAppender. It returns backend.ErrOffsetOutOfRange unless the log's end
+// is the expected one.
 func CheckEnd(expected, end int64) error {
 	if expected != end {
 		return fmt.Errorf("%w: the log end offset is %d, not %d", backend.ErrOffsetOutOfRange, end, expected)

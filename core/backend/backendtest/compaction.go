@@ -10,8 +10,8 @@ import (
 	"github.com/iggykafka/gateway/core/record/recordtest"
 )
 
-// compaction: a backend takes topics that are to be compacted, new or altered, or says
-// that it is cleanup.policy that it cannot honour.
+// compaction checks that a backend either accepts cleanup.policy=compact, both for a new topic and as a change, or
+// refuses both with a ConfigError that names that config.
 func compaction(h *harness) {
 	overrides := map[string]string{"cleanup.policy": "compact"}
 	t, err := h.Backend.CreateTopic(h.Context(), backend.NewTopic{Name: "compacted", Partitions: 1, Overrides: overrides})
@@ -78,7 +78,7 @@ func (h *harness) consume(p backend.Partition, from int64) (records []string) {
 	return records
 }
 
-// compactTo compacts until a log has at most so many records, and returns them.
+// compactTo compacts until a log has at most count records, or a minute has passed, and returns the records.
 func (h *harness) compactTo(p backend.Partition, count int) []string {
 	h.Helper()
 	for deadline := time.Now().Add(time.Minute); ; time.Sleep(2 * time.Millisecond) {

@@ -11,37 +11,32 @@ import (
 	"github.com/iggykafka/gateway/core/record/recordtest"
 )
 
-// Setup is a backend under test, empty, and what can be done to it. A nil
-// function says that the backend cannot do it; the tests that need it are
-// skipped by name.
+// Setup is an empty backend under test, with the operations that the suite may perform on it. A nil function means that
+// the backend does not support that operation, and the tests that need it are skipped.
 type Setup struct {
 	Backend backend.Backend
-	// Reopen ends the backend in order and returns one over the same data. It
-	// replaces Backend.
+	// Reopen shuts the backend down cleanly, and returns a new one on the same data. The result replaces Backend.
 	Reopen func() backend.Backend
-	// Crash returns a backend over the data as kill -9 would leave it. It
-	// replaces Backend.
+	// Crash returns a new backend on the data as kill -9 would leave it. The result replaces Backend.
 	Crash func() backend.Backend
-	// Backup copies the data and returns the backend to go on with. restore ends the
-	// backend and returns one over that copy; it may be called more than once. Both
-	// results replace Backend.
+	// Backup copies the data, and returns the backend with which the test continues. restore stops the backend, and
+	// returns a new one on that copy. It may be called more than once. Each returned backend replaces Backend.
 	Backup func() (running backend.Backend, restore func() backend.Backend)
-	// Retain applies retention now, instead of at the next turn of the clock.
+	// Retain applies retention now, instead of at its next scheduled run.
 	Retain func()
-	// Compact compacts the logs that are due now, instead of at the next turn of the clock.
+	// Compact compacts the logs that are due now, instead of at the next scheduled run.
 	Compact func()
-	// Verbatim: Read returns the batches as they were appended, byte for byte,
-	// base offset and leader epoch apart. Otherwise only the records are
-	// compared.
+	// Verbatim says that Read returns the batches byte for byte as they were appended, apart from the base offset and
+	// the leader epoch. Without it, only the records are compared.
 	Verbatim bool
-	// KeepsProducers: the state of idempotent producers outlives Reopen and Crash.
+	// KeepsProducers says that the state of idempotent producers survives Reopen and Crash.
 	KeepsProducers bool
 	// FixedConfigs are the overrides that the backend adds to every new topic, and never removes.
 	FixedConfigs map[string]string
 }
 
-// Conform runs the suite that every backend passes. open makes an empty
-// backend for each test and has it closed when that test ends.
+// Conform runs the suite that every backend must pass. For each test, open must create an empty backend, and arrange
+// for it to be closed when that test ends.
 func Conform(t *testing.T, open func(t testing.TB) Setup) {
 	ConformWithin(t, open, func(t *testing.T, test func(*testing.T)) {
 		t.Parallel()
@@ -144,13 +139,13 @@ func ConformWithin(t *testing.T, open func(t testing.TB) Setup, run func(*testin
 	}
 }
 
-// harness makes the tests short.
+// harness is the state of one test, with helpers that fail the test on an unexpected error.
 type harness struct {
 	*testing.T
 	Setup
 }
 
-// create makes a topic with configs given as name, value, name, value...
+// create creates a topic with configs given as name, value, name, value...
 func (h *harness) create(name string, partitions int32, configs ...string) backend.Topic {
 	h.Helper()
 	overrides := map[string]string{}
@@ -171,7 +166,7 @@ func (h *harness) requireOverrides(topic backend.Topic, want map[string]string) 
 	require.Equal(h, all, maps.Collect(maps.All(topic.Overrides)))
 }
 
-// log makes a topic of one partition.
+// log creates a topic with one partition, and returns that partition.
 func (h *harness) log(name string, configs ...string) backend.Partition {
 	h.Helper()
 	return backend.Partition{Topic: h.create(name, 1, configs...).ID}
@@ -193,7 +188,7 @@ func (h *harness) store(p backend.Partition, b recordtest.Batch) int64 {
 	return got.BaseOffset
 }
 
-// read reads with no limit to speak of.
+// read returns the records of one read of up to 64 MiB.
 func (h *harness) read(p backend.Partition, offset int64) []Record {
 	h.Helper()
 	b, _, err := h.Backend.Read(h.Context(), backend.Read{Partition: p, Offset: offset, MaxBytes: 64 << 20})
@@ -228,7 +223,7 @@ func (h *harness) bounds(p backend.Partition) backend.Bounds {
 	return bounds
 }
 
-// values are those of the records.
+// values returns the values of the records.
 func values(rs []Record) []string {
 	var vs []string
 	for _, r := range rs {
@@ -237,12 +232,12 @@ func values(rs []Record) []string {
 	return vs
 }
 
-// from is a batch of an idempotent producer with n records.
+// from returns a batch of an idempotent producer, with n empty records.
 func from(id int64, epoch int16, sequence int32, n int) recordtest.Batch {
 	return recordtest.Values(make([]string, n)...).From(id, epoch, sequence)
 }
 
-// split parses whole batches one after another.
+// split parses consecutive batches, and checks their CRCs.
 func split(t testing.TB, b []byte) []record.Batch {
 	t.Helper()
 	var all []record.Batch

@@ -13,7 +13,7 @@ import (
 	"github.com/iggykafka/gateway/core/record/recordtest"
 )
 
-// deleteTo moves the start of a log, which must succeed, and returns it.
+// deleteTo calls DeleteRecords, which must succeed, and returns the new log start offset.
 func (h *harness) deleteTo(p backend.Partition, before int64) int64 {
 	h.Helper()
 	start, err := h.Backend.DeleteRecords(h.Context(), p, before)
@@ -21,7 +21,7 @@ func (h *harness) deleteTo(p backend.Partition, before int64) int64 {
 	return start
 }
 
-// outOfRange expects that no reader may begin at an offset.
+// outOfRange checks that Read and Available refuse an offset, and return the bounds want with their error.
 func (h *harness) outOfRange(p backend.Partition, offset int64, want backend.Bounds) {
 	h.Helper()
 	b, bounds, err := h.Backend.Read(h.Context(), backend.Read{Partition: p, Offset: offset, MaxBytes: 1000, AtLeastOne: true})
@@ -41,7 +41,7 @@ func (h *harness) numbered(p backend.Partition, n int) {
 	}
 }
 
-// onlyFrom expects the records of numbered from an offset on, and no others.
+// onlyFrom checks that a log which numbered has filled has exactly these bounds, and exactly the records within them.
 func (h *harness) onlyFrom(p backend.Partition, bounds backend.Bounds) {
 	h.Helper()
 	require.Equal(h, bounds, h.bounds(p))
@@ -104,8 +104,8 @@ func deleteAllRecords(h *harness) {
 	h.onlyFrom(p, backend.Bounds{Start: 9, End: 10})
 }
 
-// deleteWithinBatch: a batch that holds the new start may still come whole, and
-// clients skip what lies below; look-ups by time do not see it.
+// deleteWithinBatch moves the log start offset into a batch. Read may still return that whole batch, because clients
+// skip the earlier records. Searches by timestamp must not find those records.
 func deleteWithinBatch(h *harness) {
 	for codec := record.None; codec <= record.Zstd; codec++ {
 		p := h.log(fmt.Sprint("codec", int(codec)))
@@ -144,8 +144,7 @@ func deleteWithinBatch(h *harness) {
 	}
 }
 
-// deleteKeepsProducers: what a partition remembers of its producers does not
-// depend on their records (KIP-360).
+// deleteKeepsProducers checks that a partition remembers its producers after their records are deleted (KIP-360).
 func deleteKeepsProducers(h *harness) {
 	p := h.log("t")
 	h.store(p, from(7, 0, 0, 3))
@@ -156,8 +155,8 @@ func deleteKeepsProducers(h *harness) {
 	require.EqualValues(h, 5, h.store(p, from(7, 0, 5, 1)))
 }
 
-// deleteOutlives: the start is where it was after a restart and after a crash,
-// and so are the ends of a log that has been emptied.
+// deleteOutlives checks that the log start offset survives restarts and crashes, and so does the log end offset of a
+// log whose records are all deleted.
 func deleteOutlives(h *harness) {
 	ways := []func() backend.Backend{h.Reopen, h.Crash, h.Crash, h.Reopen}
 	p, empty, inside := h.log("t"), h.log("empty"), h.log("inside")
@@ -188,8 +187,7 @@ func deleteOutlives(h *harness) {
 	h.onlyFrom(empty, backend.Bounds{Start: end - 2, End: end})
 }
 
-// deleteAndTopics: the start goes with the topic, and partitions that are added
-// begin at 0.
+// deleteAndTopics checks that added partitions start at offset 0, and so does a topic that is recreated.
 func deleteAndTopics(h *harness) {
 	ctx, topic := h.Context(), h.create("t", 1)
 	p := backend.Partition{Topic: topic.ID}
@@ -209,8 +207,8 @@ func deleteAndTopics(h *harness) {
 	h.onlyFrom(again, backend.Bounds{End: 2})
 }
 
-// deleteAndRetain: retention takes no more than it would have, and puts nothing
-// back.
+// deleteAndRetain checks that after DeleteRecords, retention neither deletes more than it otherwise would, nor moves
+// the log start offset back.
 func deleteAndRetain(h *harness) {
 	if h.Retain == nil {
 		h.Skip("retention cannot be applied at will")
@@ -239,7 +237,7 @@ func deleteAndRetain(h *harness) {
 	}
 }
 
-// deleteTogether moves the start while others append and read.
+// deleteTogether advances the log start offset during concurrent appends and reads.
 func deleteTogether(h *harness) {
 	const writers, each = 3, 60
 	ctx, p := h.Context(), h.log("t")
@@ -303,7 +301,8 @@ func deleteTogether(h *harness) {
 	}
 }
 
-// deleteBeforeWaiting: who waits below the new start is told that it is gone.
+// deleteBeforeWaiting checks that a consumer which waits below the new log start offset gets ErrOffsetOutOfRange, and
+// that its watch still works.
 func deleteBeforeWaiting(h *harness) {
 	p := h.log("t")
 	h.numbered(p, 3)
@@ -316,8 +315,7 @@ func deleteBeforeWaiting(h *harness) {
 	h.onlyFrom(p, backend.Bounds{Start: 2, End: 4})
 }
 
-// describeProducers also finds out that the partition's memory of producers is
-// what decides about their batches.
+// describeProducers checks that DescribeProducers shows the state by which the partition accepts and refuses batches.
 func describeProducers(h *harness) {
 	ctx, topic := h.Context(), h.create("t", 2)
 	p := backend.Partition{Topic: topic.ID}
@@ -361,7 +359,7 @@ func describeProducers(h *harness) {
 	}
 }
 
-// unknownForTools is unknownPartitions for the methods that tools need.
+// unknownForTools is like unknownPartitions, for the methods that administrative tools use.
 func unknownForTools(h *harness) {
 	ctx, topic := h.Context(), h.create("t", 2)
 	gone := h.create("gone", 1)

@@ -21,8 +21,8 @@ func logDir(h *harness) {
 	}
 }
 
-// sizes does not say what a record takes: that differs from backend to backend,
-// and may be known late.
+// sizes checks that a partition's size eventually grows by at least the appended values. The exact size differs between
+// backends, and may be reported late.
 func sizes(h *harness) {
 	ctx, topic := h.Context(), h.create("t", 2)
 	size := func() []int64 {

@@ -1,4 +1,3 @@
-// Package backendtest holds what tests of backends and of their users share:
-// Conform, the suite that every backend passes, and Failing, a backend that
-// always fails.
+// Package backendtest helps to test backends and their callers. It has [Conform], the suite that every backend must
+// pass, [Failing], a backend that always fails, and [Gateways], a fake of several active gateways.
 package backendtest

@@ -24,8 +24,8 @@ func (h *harness) change(kind string, changes map[string][]byte) {
 	require.NoError(h, h.Backend.ChangeEntries(h.Context(), kind, changes))
 }
 
-// entries: kinds are apart, also where the name of one begins the name of another;
-// names are any bytes; nil deletes, and an empty value is a value.
+// entries checks that kinds are separate even if one's name is a prefix of another's, that names may be any bytes, and
+// that a nil value deletes an entry while an empty value does not.
 func entries(h *harness) {
 	require.Empty(h, h.stored("acl"))
 	h.change("acl", map[string][]byte{"a": []byte("1"), "b": []byte("2"), "\x00\xff": {}})
@@ -39,7 +39,7 @@ func entries(h *harness) {
 	require.Equal(h, map[string]string{"a": "other"}, h.stored("acls"))
 	require.Empty(h, h.stored("ac"))
 
-	// What is handed in and out belongs to the caller.
+	// The caller may modify the values that it has passed or received.
 	value := []byte("mine")
 	h.change("acl", map[string][]byte{"d": value})
 	copy(value, "else")
@@ -55,7 +55,7 @@ func entries(h *harness) {
 	require.Equal(h, want, h.stored("acl"))
 }
 
-// manyEntries: one change may hold as much as the limit allows.
+// manyEntries checks that one change may be as large as backend.MaxEntries allows.
 func manyEntries(h *harness) {
 	const n = 1000
 	changes, want := map[string][]byte{}, map[string]string{}
@@ -68,7 +68,7 @@ func manyEntries(h *harness) {
 	require.Equal(h, want, h.stored("k"))
 }
 
-// entriesOutlive: after a restart or a crash there is what was acknowledged.
+// entriesOutlive checks that acknowledged changes survive restarts and crashes.
 func entriesOutlive(h *harness) {
 	want := map[string]string{}
 	ended := false

@@ -31,8 +31,8 @@ func (h *harness) epochEnd(p backend.Partition, epoch int32) backend.EpochEnd {
 	return end
 }
 
-// requireEpochs checks Read, EpochAt and EpochEnd against the epoch of each offset
-// from 0 on.
+// requireEpochs checks the results of Read, EpochAt and EpochEnd. byOffset has the expected epoch of each offset from 0
+// on.
 func (h *harness) requireEpochs(p backend.Partition, byOffset []int32) {
 	h.Helper()
 	bounds, current := h.bounds(p), h.leaderEpoch(p)
@@ -98,7 +98,7 @@ func freshEpoch(h *harness) {
 func epochHistory(h *harness) {
 	p := h.log("t", "retention.ms", "-1")
 	byOffset := h.storeInEpoch(p, 3, nil)
-	// One run appends nothing.
+	// Restart before each round. One round appends nothing, so its epoch has no records.
 	for i, batches := range []int{2, 0, 1, 3} {
 		again := []func() backend.Backend{h.Reopen, h.Crash}[i%2]
 		if again == nil {
@@ -117,8 +117,8 @@ func epochHistory(h *harness) {
 	}
 }
 
-// epochAfterRestore restores one copy twice. The copy knows nothing of the epochs
-// that were served after it was taken.
+// epochAfterRestore restores one backup twice. Each time, the new epoch must exceed those that were served after the
+// backup was taken, although the backup has no record of them.
 func epochAfterRestore(h *harness) {
 	if h.Backup == nil || h.Reopen == nil {
 		h.Skip("this backend cannot be restored")

@@ -14,10 +14,10 @@ import (
 	"github.com/iggykafka/gateway/core/backend"
 )
 
-// known is a group as EachGroup told of it.
+// known is a group as EachGroup reports it.
 type known struct {
 	name  string
-	state string // noState: nil
+	state string // noState stands for nil
 }
 
 const noState = "(none)"
@@ -40,7 +40,7 @@ func (h *harness) saveGroup(group, state string) {
 	h.Helper()
 	b := []byte(state)
 	require.NoError(h, h.Backend.SaveGroup(h.Context(), group, b))
-	clear(b) // it is the caller's
+	clear(b) // the backend must not retain it
 }
 
 func (h *harness) commitOne(group string, c backend.Commit) {
@@ -76,7 +76,7 @@ func eachGroup(h *harness) {
 	require.Equal(h, refused, err, "the error of each is returned as it is")
 	require.Equal(h, 3, calls)
 
-	// each may call the backend, the groups that it is told of included.
+	// The callback may call the backend, even about the group that it is given.
 	require.NoError(h, h.Backend.EachGroup(ctx, func(group string, state []byte) error {
 		if _, err := h.Backend.ExpireOffsets(ctx, group, time.UnixMilli(0), nil); err != nil || state == nil {
 			return err
@@ -158,7 +158,7 @@ func largeGroups(h *harness) {
 	}
 }
 
-// groupsOutlive: after a restart or a crash there is what was acknowledged.
+// groupsOutlive checks that acknowledged changes of groups survive restarts and crashes.
 func groupsOutlive(h *harness) {
 	p := h.log("t")
 	ended := false
@@ -182,7 +182,7 @@ func groupsOutlive(h *harness) {
 	}
 }
 
-// groupsOfDeleted: a topic takes its offsets along, not what was saved of groups.
+// groupsOfDeleted checks that deleting a topic deletes its committed offsets, but not the saved state of groups.
 func groupsOfDeleted(h *harness) {
 	topic := h.create("t", 1)
 	p := backend.Partition{Topic: topic.ID}
@@ -237,8 +237,7 @@ func expireOffsets(h *harness) {
 	require.Contains(h, h.committed("g2"), at(0), "committed anew")
 }
 
-// expireTogether: an offset that is committed anew while its group's offsets
-// expire is never lost.
+// expireTogether checks that an offset is never lost if it is committed again while its group's offsets expire.
 func expireTogether(h *harness) {
 	topic := h.create("t", 2)
 	ps := []backend.Partition{{Topic: topic.ID}, {Topic: topic.ID, Index: 1}}

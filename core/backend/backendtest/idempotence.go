@@ -9,7 +9,7 @@ import (
 	"github.com/iggykafka/gateway/core/record/recordtest"
 )
 
-// idempotence walks through the table of KIP-98 as a broker applies it.
+// idempotence checks the rules for sequence numbers and producer epochs (KIP-98), as a Kafka broker applies them.
 func idempotence(h *harness) {
 	steps := []struct {
 		why   string
@@ -61,7 +61,7 @@ func idempotence(h *harness) {
 		}
 		require.Equal(h, backend.Bounds{End: end}, h.bounds(p), step.why)
 	}
-	// Partitions know nothing of each other.
+	// Each partition has its own state of a producer.
 	other := h.log("other")
 	require.EqualValues(h, 0, h.store(other, from(7, 0, 99, 1)))
 }

@@ -245,8 +245,8 @@ func appendOrder(h *harness) {
 	}
 }
 
-// appendFirst has consumers look at each log just when its first records come: a start
-// behind 0 would have them leave these out.
+// appendFirst reads each log while its first record is appended. The log start offset must be 0 throughout, or a
+// consumer would skip that record.
 func appendFirst(h *harness) {
 	const partitions = 50
 	ctx, topic := h.Context(), h.create("t", partitions)

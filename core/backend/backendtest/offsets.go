@@ -12,7 +12,7 @@ import (
 	"github.com/iggykafka/gateway/core/backend"
 )
 
-// commit is a commit of an offset with all that belongs to it.
+// commit returns a commit with a leader epoch, metadata and a fixed time.
 func commit(p backend.Partition, offset int64, metadata string) backend.Commit {
 	return backend.Commit{Partition: p, CommittedOffset: backend.CommittedOffset{
 		Offset: offset, LeaderEpoch: 3, Metadata: metadata, CommitTime: time.UnixMilli(recordTime),
@@ -21,7 +21,7 @@ func commit(p backend.Partition, offset int64, metadata string) backend.Commit {
 
 const recordTime = 1_700_000_000_123
 
-// committed asks for offsets and takes the zone out of their times.
+// committed fetches a group's offsets, and normalizes their times so that they can be compared.
 func (h *harness) committed(group string, ps ...backend.Partition) map[backend.Partition]backend.CommittedOffset {
 	h.Helper()
 	got, err := h.Backend.FetchOffsets(h.Context(), group, ps)
@@ -49,12 +49,12 @@ func offsets(h *harness) {
 	require.NoError(h, err)
 	require.Empty(h, none, "an empty list asks for nothing")
 
-	// Newer commits replace, negative ones delete, others stay.
+	// A commit replaces the partition's offset, and a negative one deletes it. Other partitions keep theirs.
 	require.NoError(h, h.Backend.CommitOffsets(ctx, "g", []backend.Commit{commit(at(0), 9, "x"), commit(at(2), -1, "")}))
 	require.Equal(h, map[backend.Partition]backend.CommittedOffset{at(0): commit(at(0), 9, "x").CommittedOffset}, h.committed("g"))
 	require.NoError(h, h.Backend.CommitOffsets(ctx, "g", []backend.Commit{commit(at(1), -1, "")}))
 
-	// What no longer exists is dropped, and the rest is stored.
+	// A commit for an unknown topic is ignored, and the others are stored.
 	require.NoError(h, h.Backend.CommitOffsets(ctx, "g", []backend.Commit{
 		commit(backend.Partition{Topic: uuid.New()}, 1, ""), commit(at(1), 4, ""),
 	}))

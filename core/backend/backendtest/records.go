@@ -20,8 +20,7 @@ type Record struct {
 	Headers    []kmsg.Header
 }
 
-// Records decodes the records of whole batches, which must be in order and
-// sound.
+// Records decodes the records of whole batches. It fails the test unless the batches are valid and in offset order.
 func Records(t testing.TB, b []byte) []Record {
 	t.Helper()
 	var all []Record

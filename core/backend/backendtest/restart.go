@@ -61,8 +61,8 @@ func crash(h *harness) {
 	survive(h, h.Crash)
 }
 
-// survive fills a backend, ends it, and expects everything to be there; then
-// once more, so that what was brought up to date is checked too.
+// survive writes to a backend, restarts it with again, and checks that nothing is lost. It does so three times, to also
+// check the writes of a backend that has recovered.
 func survive(h *harness, again func() backend.Backend) {
 	ctx, topic := h.Context(), h.create("t", 3, "retention.ms", "-1")
 	gone := h.create("gone", 1)

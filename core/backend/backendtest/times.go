@@ -10,7 +10,7 @@ import (
 	"github.com/iggykafka/gateway/core/record/recordtest"
 )
 
-// at is a batch of records with the given timestamps.
+// at returns a batch of records with the given timestamps.
 func at(ms ...int64) recordtest.Batch {
 	b := recordtest.New()
 	for _, m := range ms {

@@ -68,7 +68,7 @@ func (h *harness) requireCommitted(p backend.Partition, lastStable int64, want .
 	}
 }
 
-// timeless checks that the producers have a time, and removes it.
+// timeless checks that each producer has a time in Since, and then clears it, so that the results can be compared.
 func (h *harness) timeless(all []backend.TransactionalProducer, err error) []backend.TransactionalProducer {
 	h.Helper()
 	require.NoError(h, err)
@@ -127,7 +127,8 @@ func transactionalBatches(h *harness) {
 	}
 }
 
-// lateWrites has a marker overtake a verified write, in both generations of the protocol.
+// lateWrites lets a marker overtake a write that has its guard already, and checks that the write is refused. It runs
+// with transaction version 1, and with version 2, in which each marker bumps the epoch.
 func lateWrites(h *harness) {
 	for bump, want := range []error{backend.ErrInvalidTxnState, backend.ErrInvalidProducerEpoch} {
 		p, next := h.txnLog(fmt.Sprint("t", bump)), int16(bump)

@@ -10,7 +10,7 @@ import (
 	"github.com/iggykafka/gateway/core/record/recordtest"
 )
 
-// soon is how long something may take that happens at once.
+// soon is the timeout for something that should happen at once.
 const soon = 30 * time.Second
 
 func wait(h *harness, ch <-chan struct{}, what string) {
@@ -35,7 +35,7 @@ func watch(h *harness) {
 		require.NotEmpty(h, h.read(at(i), 0), "woken when there is something to read")
 	}
 	wait(h, other, "every watcher is told")
-	// Two appends between two looks are one wake-up.
+	// Two appends before the next receive may cause only one wake-up.
 	h.store(at(0), recordtest.Values("x"))
 	h.store(at(0), recordtest.Values("x"))
 	wait(h, grown, "two appends")

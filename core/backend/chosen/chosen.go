@@ -1,5 +1,5 @@
-// Package chosen is the backend that the configuration names: one of the project's,
-// or a [Candidate] that a plugin has registered.
+// Package chosen provides the backend that the configuration names: a built-in one, or a [Candidate] that a plugin has
+// registered.
 package chosen
 
 // Choice names a backend: the value of storage.backend.

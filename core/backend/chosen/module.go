@@ -32,10 +32,9 @@ type Out struct {
 	Candidate Candidate `group:"gateway.backends"`
 }
 
-// Module provides the backend that the Choice names, inside the decorators of plugins.
-// It also provides the *iggy.Store, for the modules that know Iggy's users; that is nil
-// with another backend. Only the chosen backend is created and has lifecycle hooks.
-// An unknown name, or one that two backends have, stops the startup.
+// Module provides the backend that the Choice names, wrapped in the decorators of plugins. It also provides the
+// *iggy.Store, for the modules that work with Iggy's users. That is nil with another backend. Only the chosen backend
+// is created and has lifecycle hooks. The startup fails if the name is unknown, or if two backends have it.
 var Module = fx.Module("backend", fx.Provide(provide, words), chain.Applies[backend.Backend]())
 
 type listed struct {
@@ -67,8 +66,11 @@ var key = choice.Key[Candidate]{
 	Name: "storage.backend", Kind: "backends", NameOf: func(c Candidate) string { return c.Name }, Words: Choices(),
 }
 
+// words reports the names that storage.backend may have.
 func words(l listed) choice.Out { return key.Tell(l.Candidates) }
 
+// provide creates the backend and wraps it. From the inside out, the layers are the metrics, the decorators of plugins,
+// p.Watch and p.Outermost.
 func provide(p params) (results, error) {
 	b, err := p.choose()
 	if err != nil {

@@ -8,8 +8,7 @@ import (
 	"github.com/iggykafka/gateway/internal/filerange/rangelog"
 )
 
-// Append implements backend.Logs. Its error is that of the first batch that has
-// one; each is counted.
+// Append implements backend.Logs. It counts the error of every batch. The span shows the first.
 func (b *Backend) Append(ctx context.Context, batches []backend.Append) []backend.Appended {
 	ctx, c := b.begin(ctx, b.ops.append)
 	done := b.Backend.Append(ctx, batches)

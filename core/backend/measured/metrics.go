@@ -11,8 +11,7 @@ import (
 	"github.com/iggykafka/gateway/internal/util/metric"
 )
 
-// operation is what is measured of one method. Its series are there from its
-// first call on.
+// operation has the metrics of one method. Its series are created at its first call.
 type operation struct {
 	name, span string // "append", "backend append"
 	durations  *prometheus.HistogramVec
@@ -25,8 +24,8 @@ type operation struct {
 func (o *operation) duration() prometheus.Observer {
 	o.once.Do(func() {
 		o.observer = o.durations.WithLabelValues(o.name)
-		// A counter that begins with its first failure has no rate for it, and alerts
-		// do not see it.
+		// Create the counters of backend failures at 0. A counter that first appears with the value 1 shows no
+		// increase, so alerts would miss the first failure.
 		for _, cause := range trouble {
 			o.errs.WithLabelValues(o.name, cause)
 		}
@@ -46,7 +45,7 @@ type operations struct {
 	entries, changeEntries *operation
 }
 
-// newOperations names them, as the label shows them.
+// newOperations returns the operations, with the values of their label "operation".
 func newOperations(durations *prometheus.HistogramVec, errs *prometheus.CounterVec) operations {
 	op := func(name string) *operation {
 		return &operation{name: name, span: "backend " + name, durations: durations, errs: errs}
@@ -82,16 +81,15 @@ func newOperations(durations *prometheus.HistogramVec, errs *prometheus.CounterV
 	}
 }
 
-// traffic is what goes in and out of the logs.
+// traffic counts the records and bytes that are appended and read.
 type traffic struct {
 	recordsIn, bytesIn, recordsOut, bytesOut, duplicates prometheus.Counter
 }
 
-// The buckets of an operation's time, in seconds: from a look into memory to a
-// server that does not answer.
+// buckets are those of an operation's duration, in seconds. They range from a read of memory to a timeout.
 var buckets = []float64{.000005, .00002, .0001, .0005, .001, .005, .01, .05, .1, .5, 1, 5, 30}
 
-// New puts measuring around a backend. A nil tracer traces nothing.
+// New wraps a backend, and registers its metrics. tracer may be nil.
 func New(b backend.Backend, reg prometheus.Registerer, tracer *tracer.Tracer) (*Backend, error) {
 	var set metric.Set
 	durations := set.Histograms("backend_operation_duration_seconds", "Duration of storage backend operations, by operation.", buckets, "operation")

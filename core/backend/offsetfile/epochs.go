@@ -7,11 +7,11 @@ import (
 	"github.com/iggykafka/gateway/core/backend"
 )
 
-// foreignEpoch reports whether a commit's leader epoch contradicts the log that it
-// is imported for. Records that were copied from another store have other epochs
-// here, and a consumer would take that for a truncation and go back.
+// foreignEpoch reports whether a commit's leader epoch contradicts the log that it is imported for: the log has the
+// committed offset, but that epoch ends before it. This happens if the records were copied from another store, because
+// they have other epochs here. A consumer would take it for a truncation and go back, so Import drops the epoch.
 //
-// A commit beyond the log end keeps its epoch: there, records really are missing.
+// A commit beyond the log end keeps its epoch, because records really are missing in that case.
 func foreignEpoch(ctx context.Context, s Store, c backend.Commit) bool {
 	epochs, ok := backend.As[backend.LeaderEpochs](s)
 	if !ok || c.LeaderEpoch < 0 {

@@ -17,23 +17,21 @@ import (
 )
 
 const (
-	// maxLine is the length of the longest line, in bytes: well above the longest
-	// name and metadata.
+	// maxLine is the maximum length of a line, in bytes. It is well above the longest group name and metadata.
 	maxLine = 1 << 20
 	// maxFile is the maximum size of a file, in bytes: about eight million offsets.
 	maxFile = 1 << 30
-	// maxFaults is how many faults are named.
+	// maxFaults is how many errors Faults describes. It only counts the others.
 	maxFaults = 50
 )
 
-// Faults are what is wrong with a file, one a line, each with the number of its
-// line.
+// Faults is an error that lists the invalid lines of a file, each with its line number.
 type Faults struct {
 	lines []string
 	more  int
 }
 
-// Error returns the lines.
+// Error returns one line of text for each invalid line.
 func (f *Faults) Error() string {
 	text := strings.Join(f.lines, "\n")
 	if f.more > 0 {
@@ -57,7 +55,7 @@ func (f *Faults) orNil() error {
 	return f
 }
 
-// File is a file that has been read, and is well-formed in itself.
+// File is a file that has been read and is well-formed. It has not been compared with any backend's topics yet.
 type File struct{ lines []numbered }
 
 type numbered struct {
@@ -65,9 +63,8 @@ type numbered struct {
 	number int
 }
 
-// Read reads a file. Empty lines are skipped. The error is *Faults for what is
-// wrong with the lines. Any other error is the reader's, or says that a newer
-// version wrote the file.
+// Read reads a file, and skips its empty lines. If lines are invalid, the error is a *Faults. Any other error comes
+// from the reader, or says that the file is too large or that a newer version wrote it.
 func Read(r io.Reader) (File, error) {
 	var f File
 	faults := &Faults{}
@@ -118,14 +115,13 @@ func Read(r io.Reader) (File, error) {
 	return f, faults.orNil()
 }
 
-// Imported is what an import has done.
+// Imported counts the offsets and groups that an import has committed.
 type Imported struct{ Offsets, Groups int }
 
-// Import commits what the file says, group by group; what the groups have
-// committed for other partitions stays. When the file names a topic or a partition
-// that is not there the error is *Faults, and nothing has been written. After
-// another error some groups may have been; Imported says how many, and the import
-// can be done again.
+// Import commits the file's offsets, one group at a time. The groups keep their offsets for other partitions.
+//
+// If the file names a topic or a partition that does not exist, the error is a *Faults, and nothing has been written.
+// After any other error, some groups may have been imported. The result counts them, and the import can be repeated.
 func Import(ctx context.Context, s Store, f File, now time.Time) (Imported, error) {
 	topics, err := s.AllTopics(ctx)
 	if err != nil {

@@ -34,7 +34,7 @@ import (
 	"github.com/iggykafka/gateway/internal/util/parse"
 )
 
-// Store is what is needed of a backend.
+// Store is the part of a backend that Export and Import use.
 type Store interface {
 	AllTopics(context.Context) ([]backend.Topic, error)
 	backend.Offsets
@@ -168,7 +168,7 @@ func explain(err error) string {
 	return wrong.Field + " must be a string"
 }
 
-// check says what is wrong with a line, whatever topics there are.
+// check returns an error if a line is invalid, regardless of which topics exist.
 func (l *line) check() error {
 	switch {
 	case l.Version < 0:
@@ -198,7 +198,7 @@ func (l *line) group() string {
 	return string(l.GroupBase64)
 }
 
-// committed returns what the line says, with now for a time that it does not say.
+// committed returns the offset to commit for the line. Its commit time is now if the line has none.
 func (l *line) committed(now time.Time) backend.CommittedOffset {
 	c := backend.CommittedOffset{Offset: *l.Offset, LeaderEpoch: -1, Metadata: l.Metadata, CommitTime: now}
 	if l.MetadataBase64 != nil {

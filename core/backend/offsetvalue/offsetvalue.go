@@ -1,6 +1,6 @@
-// Package offsetvalue is the form in which both stores keep a committed offset: a
-// version byte, then offset, leader epoch and time of the commit (ms since the epoch),
-// big-endian, then the metadata.
+// Package offsetvalue is the format in which both built-in backends store a committed offset. A value has a version
+// byte, then the offset, the leader epoch and the commit time (in Unix ms) as big-endian integers, and then the
+// metadata.
 //
 // This package is for the built-in backends; plugins do not need it.
 package offsetvalue
@@ -21,7 +21,7 @@ const (
 	fixed = 1 + 8 + 4 + 8
 )
 
-// ErrUnreadable: a value is damaged, or a later release has written it.
+// ErrUnreadable means that a value is corrupt, or that a later release has written it.
 var ErrUnreadable = errors.New("stored offset value is corrupt or has an unsupported format version")
 
 // Encode returns the value of a committed offset.
@@ -33,7 +33,7 @@ func Encode(c backend.CommittedOffset) []byte {
 	return append(b, c.Metadata...)
 }
 
-// Decode returns the committed offset of a value; ErrUnreadable.
+// Decode returns the committed offset in a value. Its errors match ErrUnreadable.
 func Decode(b []byte) (c backend.CommittedOffset, err error) {
 	if err := format.Offset.Check(b); err != nil {
 		return c, fmt.Errorf("%w: %w", ErrUnreadable, err)

@@ -7,8 +7,8 @@ import (
 	"github.com/iggykafka/gateway/core/backend"
 )
 
-// Describe returns what the table remembers of producers that have not expired,
-// by id. now is in ms since the epoch, expiration in ms.
+// Describe returns the state of the producers that have not expired, sorted by ID. now is in Unix ms, and expiration in
+// ms.
 func (t *Table) Describe(now, expiration int64) []backend.ProducerState {
 	var all []backend.ProducerState
 	for _, p := range t.byID {

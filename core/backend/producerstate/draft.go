@@ -2,22 +2,24 @@ package producerstate
 
 import "github.com/iggykafka/gateway/core/record"
 
-// Draft is what a table will be once batches that are about to be stored are
-// stored: each of them may follow or repeat those in front of it. The table
-// stays as it is until Commit, and must not change before. Of several drafts
-// one can be committed.
+// Draft lets a backend check several batches before any of them is stored. Each batch may continue or repeat an earlier
+// one of the same write, so it must be checked against the table as it will be by then. The draft holds those changes,
+// and the table gets them only with Commit, once the write has succeeded.
+//
+// The table must not change between the creation of a draft and its Commit. So of several drafts, only one can be
+// committed.
 type Draft struct {
 	table   *Table
 	from    int64 // base offset that the first of the batches is expected to get
 	changed map[int64]*Producer
 }
 
-// Draft begins a draft; from is the offset that its first batch is expected to
-// get.
+// Draft begins a draft. from is the offset that its first batch is expected to get.
 func (t *Table) Draft(from int64) *Draft { return &Draft{table: t, from: from} }
 
-// Check is Table.Check with the draft's batches in front. drafted says that the
-// answer depends on them; an offset of at least from is the expected one then.
+// Check is like Table.Check, as if the draft's batches had been stored. drafted reports that the draft has batches of
+// this producer, so the result holds only if those are stored. A returned offset at or above from is then only the
+// expected one.
 func (d *Draft) Check(b *record.Batch, now, expiration int64) (offset int64, duplicate, drafted bool, err error) {
 	return d.CheckSkipping(b, 0, now, expiration)
 }
@@ -32,8 +34,7 @@ func (d *Draft) CheckSkipping(b *record.Batch, skipped int32, now, expiration in
 	return offset, duplicate, drafted, err
 }
 
-// Add notes a batch that is about to be stored, with its expected base offset.
-// Markers are ignored.
+// Add records a batch that is about to be stored. Its base offset must be the expected one. Markers are ignored.
 func (d *Draft) Add(b *record.Batch, now, expiration int64) {
 	if b.Control() {
 		return
@@ -52,8 +53,8 @@ func (d *Draft) Add(b *record.Batch, now, expiration int64) {
 	p.add(b, now, d.table.expiration(p.ID, expiration))
 }
 
-// Commit brings the draft into the table: its batches have been stored, one
-// after another, the first at this offset.
+// Commit applies the draft to the table, after its batches have been stored contiguously. first is the offset that the
+// first of them really got. If that is not the expected one, all their offsets are shifted.
 func (d *Draft) Commit(first int64) {
 	for id, p := range d.changed {
 		for i := range p.Sent() {

@@ -6,7 +6,8 @@ import (
 	"github.com/iggykafka/gateway/core/record"
 )
 
-// A table can also be filled from the end of a log backwards, only as far as batches need it.
+// A backend need not read its whole log to rebuild a table. It can read backwards from the end with AddEarlier, and
+// stop as soon as NeedsEarlier says that the table suffices for the batch at hand.
 
 // NeedsEarlier reports whether a batch that precedes all those in the table could change the
 // result of Check.
@@ -23,8 +24,8 @@ func (t *Table) NeedsEarlier(b *record.Batch, now, expiration int64) bool {
 	return 0 < behind && behind <= math.MaxInt32/2
 }
 
-// AddEarlier adds a batch that precedes all those in the table. storedAt is in ms since the
-// epoch. It evicts nobody: a full table takes only producers that are pinned.
+// AddEarlier adds a batch that precedes all those in the table. storedAt is in Unix ms. It evicts no producer, so a
+// full table takes a new producer only if that is pinned.
 func (t *Table) AddEarlier(b *record.Batch, storedAt int64) {
 	sent := Sent{b.BaseSequence, b.LastSequence(), b.BaseOffset}
 	switch p := t.byID[b.ProducerID]; {

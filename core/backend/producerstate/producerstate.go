@@ -1,7 +1,6 @@
-// Package producerstate is what a partition knows about idempotent producers,
-// and how it decides about their batches: Kafka's rules of KIP-98. It keeps the
-// last five batches of each producer, does no I/O, and is not safe for
-// concurrent use.
+// Package producerstate tracks the idempotent producers of a partition, and applies Kafka's rules (KIP-98) to decide
+// whether a batch is new, a duplicate or out of order. It keeps the last five batches of each producer, does no I/O,
+// and is not safe for concurrent use.
 //
 // This package is for authors of a backend, which must deduplicate batches as Kafka does.
 package producerstate
@@ -19,8 +18,8 @@ import (
 const (
 	// Window is how many batches of a producer are remembered.
 	Window = 5
-	// Max is how many producers a table remembers. Beyond it those that were
-	// idle longest are forgotten, as if they had expired.
+	// Max is how many producers a table remembers. Beyond that, the producers that have been idle longest are
+	// forgotten, as if they had expired.
 	Max = 5000
 )
 
@@ -30,14 +29,13 @@ type Sent struct {
 	Offset      int64 // base offset
 }
 
-// Producer is what is known of one producer. Its window is never empty once it
-// is in a table.
+// Producer is the state of one producer in a partition. A producer in a table has at least one batch.
 type Producer struct {
 	ID    int64
 	Epoch int16
 	Seen  int64 // when it last stored a batch, ms since the epoch
-	// Stale is true if it may have stored later batches. Its retries are recognized, but its next
-	// batch may have any sequence.
+	// Stale is true if the producer may have stored later batches than those remembered here. Retries of the remembered
+	// batches are still recognized, but its next batch may have any sequence.
 	Stale bool
 
 	count  int8
@@ -54,8 +52,7 @@ func NewProducer(id int64, epoch int16, seen int64, sent ...Sent) *Producer {
 	return p
 }
 
-// Sent returns the batches that are remembered, the latest last. The slice is
-// the producer's own.
+// Sent returns the remembered batches, oldest first. The slice is not a copy.
 func (p *Producer) Sent() []Sent { return p.window[:p.count] }
 
 func (p *Producer) latest() *Sent { return &p.window[p.count-1] }
@@ -69,7 +66,7 @@ func (p *Producer) push(s Sent) {
 	p.count++
 }
 
-// check decides about a batch; p may be nil.
+// check implements Table.CheckSkipping. p is nil for an unknown producer.
 func (p *Producer) check(b *record.Batch, skipped int32, now, expiration int64) (offset int64, duplicate bool, err error) {
 	if p == nil || now-p.Seen > expiration {
 		return 0, false, nil
@@ -99,7 +96,7 @@ func (p *Producer) check(b *record.Batch, skipped int32, now, expiration int64) 
 	return 0, false, nil
 }
 
-// add notes a stored batch, and reports whether it was new.
+// add records a stored batch. It returns false if the producer has that batch or a later one already.
 func (p *Producer) add(b *record.Batch, now, expiration int64) bool {
 	switch {
 	case p.count == 0:
@@ -117,8 +114,8 @@ func (p *Producer) add(b *record.Batch, now, expiration int64) bool {
 // Table holds the producers of one partition. The zero value has none.
 type Table struct {
 	byID map[int64]*Producer
-	// Changed and Forgot, unless nil, are told of every producer that has stored
-	// a batch or lost one, and of every one that is forgotten.
+	// Changed is called for each producer that gains or loses a batch, and Forgot for each that is removed from the
+	// table. Either may be nil.
 	Changed, Forgot func(id int64)
 	// Pinned, unless nil, reports whether a producer has an open transaction. Such a
 	// producer neither expires nor is evicted.
@@ -127,7 +124,7 @@ type Table struct {
 
 func (t *Table) pinned(id int64) bool { return t.Pinned != nil && t.Pinned(id) }
 
-// expiration returns after how long a producer expires, given the usual time.
+// expiration returns how long a producer may be idle: for ever if it is pinned, and otherwise the usual time.
 func (t *Table) expiration(id, usual int64) int64 {
 	if t.pinned(id) {
 		return math.MaxInt64
@@ -152,8 +149,7 @@ func (t *Table) Len() int { return len(t.byID) }
 // Get returns a producer, or nil.
 func (t *Table) Get(id int64) *Producer { return t.byID[id] }
 
-// Put adds a producer as it is, and tells nobody. One without batches is left
-// out.
+// Put adds or replaces a producer, without calling Changed. It ignores a producer without batches.
 func (t *Table) Put(p *Producer) {
 	if p.count == 0 {
 		return
@@ -164,10 +160,9 @@ func (t *Table) Put(p *Producer) {
 	t.byID[p.ID] = p
 }
 
-// Check decides about a batch of an idempotent producer. For one that is stored
-// already it returns the offset of the original. backend.ErrOutOfOrderSequence,
-// backend.ErrInvalidProducerEpoch. now is in ms since the epoch, expiration in
-// ms.
+// Check decides whether a batch of an idempotent producer may be appended. For a duplicate, it returns the offset of
+// the original. It returns backend.ErrOutOfOrderSequence or backend.ErrInvalidProducerEpoch for a batch that must be
+// refused. now is in Unix ms, and expiration in ms.
 func (t *Table) Check(b *record.Batch, now, expiration int64) (offset int64, duplicate bool, err error) {
 	return t.CheckSkipping(b, 0, now, expiration)
 }
@@ -177,8 +172,8 @@ func (t *Table) CheckSkipping(b *record.Batch, skipped int32, now, expiration in
 	return t.byID[b.ProducerID].check(b, skipped, now, t.expiration(b.ProducerID, expiration))
 }
 
-// Add notes a batch that has been stored. Batches that it knows already are
-// left alone, so that a log may be read again. Markers have no sequence and are ignored.
+// Add records a batch that has been stored. It ignores a batch that it has seen, so a log may be replayed again. It
+// also ignores markers, which have no sequence.
 func (t *Table) Add(b *record.Batch, now, expiration int64) {
 	if b.Control() {
 		return
@@ -194,7 +189,7 @@ func (t *Table) Add(b *record.Batch, now, expiration int64) {
 	}
 }
 
-// Cut forgets batches at or behind an offset: the log no longer has them.
+// Cut forgets the batches at or after the offset end, because the log has been truncated there.
 func (t *Table) Cut(end int64) {
 	for _, p := range t.byID {
 		n := p.count
@@ -219,8 +214,8 @@ func (t *Table) Expire(now, expiration int64) {
 	}
 }
 
-// room makes room for a producer: a tenth goes, so that it is not done for every
-// batch.
+// room makes room for a new producer if the table is full. It evicts the tenth of the unpinned producers that has been
+// idle longest, so that it need not sort them for every new one.
 func (t *Table) room() {
 	if len(t.byID) < Max {
 		return

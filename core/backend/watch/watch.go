@@ -1,5 +1,4 @@
-// Package watch tells those who wait for partitions that something has happened
-// there. It is what backends make Watch of.
+// Package watch wakes the callers that wait for partitions to change. A backend builds its Logs.Watch from it.
 //
 // This package is for authors of a backend.
 package watch
@@ -9,8 +8,8 @@ import (
 	"sync"
 )
 
-// Watcher gets a value when it is woken. It holds one: to be woken twice between
-// two looks is to be woken once.
+// Watcher is a channel that receives a value when it is woken. It buffers one value, so several wake-ups before the
+// next receive count as one.
 type Watcher chan struct{}
 
 // New returns a watcher that is on no list.
@@ -24,8 +23,7 @@ func (w Watcher) Wake() {
 	}
 }
 
-// List is who watches one partition. The zero value is empty. It is safe for
-// concurrent use.
+// List has the watchers of one partition. The zero value is empty. It is safe for concurrent use.
 type List struct {
 	mu  sync.Mutex
 	all []entry
@@ -36,15 +34,15 @@ type entry struct {
 	onWake  func() // may be nil
 }
 
-// Add puts a watcher on the list. One that is added twice is removed twice.
+// Add puts a watcher on the list. A watcher that is added twice must be removed twice.
 func (l *List) Add(w Watcher) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.all = append(l.all, entry{watcher: w})
 }
 
-// OnWake makes Wake call f for a watcher, until that is removed. It reports whether the
-// watcher is on the list. f runs with the list locked.
+// OnWake makes Wake also call f, for as long as the watcher is on the list. It returns false if the watcher is not on
+// the list. f runs with the list locked.
 func (l *List) OnWake(w <-chan struct{}, f func()) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -59,7 +57,7 @@ func (l *List) index(w <-chan struct{}) int {
 	return slices.IndexFunc(l.all, func(e entry) bool { return (chan struct{})(e.watcher) == w })
 }
 
-// Remove takes a watcher off the list; it need not be there.
+// Remove takes a watcher off the list, if it is there.
 func (l *List) Remove(w Watcher) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -72,7 +70,7 @@ func (l *List) Remove(w Watcher) {
 	l.all = l.all[:last]
 }
 
-// Len is how many are on the list.
+// Len returns the number of watchers.
 func (l *List) Len() int {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -20,7 +20,7 @@ const (
 	// ManifestName is the name of the first member.
 	ManifestName = "kafka-gateway-backup.json"
 	endName      = "END"
-	// A member of keys ends with the pair that takes it beyond chunkSize.
+	// chunkSize is the size at which a member keys/<number> ends. A pair of key and value is never split.
 	chunkSize = 1 << 20
 	// bufferSize is the size of reads and writes.
 	bufferSize = 256 << 10

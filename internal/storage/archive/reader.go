@@ -25,7 +25,8 @@ var (
 	ErrCorrupt   = errors.New("the archive is corrupt")
 )
 
-// ErrUnpacked is wrapped in a sentence that begins with the name of a directory that has the file ManifestName.
+// ErrUnpacked is the error for a store's directory that has the file ManifestName. Its text continues a sentence, so
+// the caller puts the directory's name in front.
 var ErrUnpacked = errors.New("is a backup that was unpacked with tar, and not a store: run kafka-gateway storage restore on the archive itself, into a new directory")
 
 // These limit the text that may precede and follow an archive.
@@ -34,8 +35,8 @@ const (
 	maxTrailingText = 1 << 20
 )
 
-// These are the largest members that are read into memory. That grows with the bytes that arrive, and
-// not with the size that a header claims.
+// These limit the members that are read into memory. Memory is allocated as bytes arrive, so a header that merely
+// claims a large size costs nothing.
 const (
 	maxManifest = 64 << 10
 	maxChunk    = 512 << 20
@@ -110,7 +111,8 @@ func (r *Reader) readManifest() error {
 	return nil
 }
 
-// skipLeading skips lines of text before the archive. With 2>&1, nohup writes one before the backup even starts.
+// skipLeading skips lines of text before the archive. They get there if standard error was redirected into the same
+// file: nohup, for example, writes a line before the backup even starts.
 func (r *Reader) skipLeading() error {
 	start, _ := r.in.Peek(maxLeadingText) // the input may be shorter
 	text, _, found := bytes.Cut(start, []byte("\n"+ManifestName+"\x00"))
@@ -199,8 +201,9 @@ func (r *Reader) checkEnd() error {
 	return r.skipTrailing()
 }
 
-// skipTrailing accepts text and zeros after the end, as standard error and the padding of dd leave them. Anything
-// else may be a later backup, in whose place this one must not be restored.
+// skipTrailing accepts text and zeros after the end, which come from a redirected standard error or from the padding of
+// dd. It refuses anything else. That may be a later backup that was appended to the file, and this older one must not
+// be restored in its place.
 func (r *Reader) skipTrailing() error {
 	var text []byte
 	for len(text) <= maxTrailingText {

@@ -1,9 +1,9 @@
-// Package entrysync keeps a copy in memory of the backend's entries of one kind current. It reloads
-// them in two cases:
+// Package entrysync keeps an in-memory copy of the backend's entries of one kind current, such as the ACLs. The "owner"
+// is the component that holds that copy and changes the entries. A [Reader] reloads the copy in two cases:
 //
-//   - A change has ended with backend.ErrOutcomeUnknown. The client gets REQUEST_TIMED_OUT, but if
-//     the server has stored the change, it would count after a restart. So it counts as soon as the
-//     server responds again.
+//   - A change has ended with backend.ErrOutcomeUnknown, and its client has got REQUEST_TIMED_OUT. If the storage has
+//     the change after all, it would take effect only at the next restart. A reload makes it take effect as soon as the
+//     storage responds again.
 //   - Several gateways are active, and the entries have changed through any of them.
 package entrysync
 
@@ -24,8 +24,8 @@ import (
 // attemptTimeout bounds one attempt to reload.
 const attemptTimeout = 10 * time.Second
 
-// Reader reloads the entries of one kind when that is due, and orders that with the changes that
-// their owner makes. It is safe for concurrent use.
+// Reader reloads the entries of one kind when that is due. Its lock keeps reloads and the owner's changes from
+// overlapping. It is safe for concurrent use.
 type Reader struct {
 	// Log gets the reloads that fail. Set it before Load.
 	Log *zap.Logger
@@ -35,10 +35,11 @@ type Reader struct {
 	kind    string
 	load    func(context.Context) error
 
-	changing  *semaphore.Weighted // held during a load or a change, storage included
+	changing  *semaphore.Weighted // the lock; held during a load or a change, including its I/O
 	started   atomic.Bool
 	freshness *freshness
-	// Resolving an outcome needs the controller, and must not hold up the changes of others.
+	// resolver reloads after an unknown outcome, and follower after a reported change. They are separate tasks, because
+	// resolving an outcome needs the controller, and must not hold up the loading of other gateways' changes.
 	resolver, follower task
 	tasks              *tasks.Group
 }
@@ -77,6 +78,7 @@ func (r *Reader) Lock(ctx context.Context) error {
 	return r.lockCurrent(ctx)
 }
 
+// lockCurrent takes the lock, and reloads the copy if it is stale. After an error, the lock is not held.
 func (r *Reader) lockCurrent(ctx context.Context) (err error) {
 	if err := r.acquire(ctx); err != nil {
 		return err
@@ -89,7 +91,7 @@ func (r *Reader) lockCurrent(ctx context.Context) (err error) {
 	return err
 }
 
-// acquire uses ctx only if it has to wait.
+// acquire takes the lock. If that is free, it succeeds even if ctx has ended.
 func (r *Reader) acquire(ctx context.Context) error {
 	if r.changing.TryAcquire(1) {
 		return nil
@@ -107,8 +109,8 @@ func (r *Reader) Await(ctx context.Context) error {
 	return r.freshness.await(ctx, r.tasks.Context().Done())
 }
 
-// Ended takes the result of a change. If the change may have been stored, the entries are reloaded
-// once that is known, at the latest some seconds after the server responds again.
+// Ended takes the result of a change. If that leaves it unknown whether the change was stored, the entries are reloaded
+// in the background once the outcome is known, at the latest some seconds after the storage responds again.
 func (r *Reader) Ended(err error) {
 	if errors.Is(err, backend.ErrOutcomeUnknown) || errors.Is(err, context.DeadlineExceeded) || errors.Is(err, context.Canceled) {
 		r.resolver.request()
@@ -118,8 +120,9 @@ func (r *Reader) Ended(err error) {
 // Close ends the reloads, and waits for them.
 func (r *Reader) Close() { r.tasks.Stop() }
 
-// resolve waits until the backend knows what became of the changes, and loads. A change that
-// begins meanwhile is either among what is loaded, or is reported to Ended.
+// resolve waits until the backend knows the outcome of all earlier changes, which is what a ChangeEntries without
+// changes does. Then it reloads. A change that begins meanwhile is either included in that load, or is reported to
+// Ended.
 func (r *Reader) resolve(ctx context.Context) error {
 	if err := r.entries.ChangeEntries(ctx, r.kind, nil); err != nil {
 		return err
@@ -127,7 +130,8 @@ func (r *Reader) resolve(ctx context.Context) error {
 	return r.Load(ctx)
 }
 
-// changed cannot load by itself: a change of this gateway holds the lock and waits for it.
+// changed is called when the entries have changed through any gateway. It leaves the reload to the follower. To load
+// here would deadlock: a change through this gateway holds the lock, and waits for this call to return.
 func (r *Reader) changed() {
 	r.freshness.invalidate()
 	if r.started.Load() {

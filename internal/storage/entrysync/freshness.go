@@ -23,7 +23,7 @@ type freshness struct {
 	reported, loaded atomic.Uint64
 
 	mu       sync.Mutex
-	since    time.Time     // the copy has been stale since then at most
+	since    time.Time     // the earliest time at which the copy can have become stale
 	progress chan struct{} // closed and replaced by each load
 }
 
@@ -40,7 +40,8 @@ func (f *freshness) invalidate() {
 	f.reported.Add(1)
 }
 
-// refresh runs load. Calls must not overlap.
+// refresh runs load. If that succeeds, the changes that were reported before it began count as loaded. Calls must not
+// overlap.
 func (f *freshness) refresh(ctx context.Context, load func(context.Context) error) error {
 	began, covered := time.Now(), f.reported.Load()
 	if err := load(ctx); err != nil {

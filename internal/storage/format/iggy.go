@@ -7,7 +7,8 @@ var (
 	RetentionMarker = Format{"retention marker", 1, firstByte}
 )
 
-// The formats that follow a partition through the changes of native clients. Release 0.4.0 ignores them.
+// The formats with which the gateway tracks a partition while native Iggy clients change it. Release 0.4.0 ignores
+// them.
 var (
 	Lineage        = Format{"partition lineage", 1, textPrefix}
 	DeferredMarker = Format{"deferred transaction marker", 1, textPrefix}

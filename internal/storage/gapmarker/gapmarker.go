@@ -1,9 +1,13 @@
-// Package gapmarker lets consumers pass offsets that have no record for them.
+// Package gapmarker lets consumers pass a gap: a range of offsets without records, as compaction leaves them.
 //
-// A batch without records covers such offsets, but is not enough for every client: librdkafka
-// moves its position only to the offset after a record, and KafkaJS fetches the batch again
-// without end. All clients pass a transaction marker. A gap marker is a commit marker without
-// a producer, at the last offset of the gap. It exists only in Fetch responses.
+// A batch without records covers such offsets, but is not enough for every client: librdkafka moves its position only
+// to the offset after a record, and KafkaJS fetches the batch again without end. So a Fetch response gets one of two
+// substitutes, which are never stored:
+//
+//   - A gap marker is a commit marker without a producer, at the last offset of the gap. All clients pass a transaction
+//     marker.
+//   - A placeholder is a batch that spans the gap, with one record that the consumer drops. It is for old versions of
+//     Fetch, whose clients may not hide markers.
 package gapmarker
 
 import (
@@ -76,8 +80,9 @@ func IsWidePlaceholder(batches []byte, offset int64) bool {
 	return b.LastOffsetDelta >= wide && b.Count == 1 && b.BaseOffset == offset-1 && b.BaseTimestamp == -1
 }
 
-// For returns what to send in place of batches that cover offsets from an offset on, but have no
-// record there: a marker, or else a placeholder. It returns nil for any other batches.
+// For returns what to send in place of batches that cover a gap: they reach offset, but have no record at or after it.
+// That is a gap marker if the version of Fetch allows one, and otherwise a placeholder. For any other batches, it
+// returns nil.
 func For(ctx context.Context, fetchVersion int16, batches []byte, offset int64) []byte {
 	var last record.Batch
 	for rest := batches; len(rest) > 0; {
@@ -97,9 +102,9 @@ func For(ctx context.Context, fetchVersion int16, batches []byte, offset int64) 
 	return placeholder
 }
 
-// RemoveEmpty removes the batches without records and producer, in place, unless there are no
-// others. kafka-go panics if two follow each other, and librdkafka's position stays before one that
-// ends the log. A consumer asks for such a last gap again, and gets the result of [For].
+// RemoveEmpty removes, in place, the batches that have neither records nor a producer. It leaves them if there are no
+// others. kafka-go panics if two empty batches follow each other, and librdkafka's position stays before one that ends
+// the log. If the last batch is removed, the consumer asks for that gap again, and then gets the result of [For].
 func RemoveEmpty(batches []byte) []byte {
 	kept, removed := 0, false
 	for rest := batches; len(rest) > 0; {

@@ -9,8 +9,9 @@ import (
 
 // CheckClock returns an error, with advice, if an epoch is over an hour ahead of the clock.
 //
-// Epochs never fall while a store lives. So after one start with a clock that was a year ahead, they only count up by one
-// for a year. A restored backup then repeats epochs that clients have seen, or stays below them.
+// Epochs normally follow the clock (see Next), but they never decrease. So after one start with a clock that was a year
+// ahead, each new epoch is just the previous one plus 1, for a year. A backup that is restored in that time repeats
+// epochs that clients have seen, or stays below them.
 func CheckClock(epoch int32, now time.Time) error {
 	ahead := time.Duration(int64(epoch)-int64(Next(0, now))) * time.Second
 	if ahead <= time.Hour {

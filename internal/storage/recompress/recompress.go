@@ -16,20 +16,22 @@ import (
 const (
 	// memoryBytes bounds the conversions of a store, and their results. One conversion may exceed it.
 	memoryBytes = 128 << 20
-	// The size of a copy is unknown in advance. The first attempt allows for usualBytes, which clients do not exceed
-	// by default, or for growth times the batch. Each further attempt allows for growth times as much.
+	// The size of the converted batch is unknown in advance, so memory is reserved in attempts. The first allows for
+	// usualBytes, which clients do not exceed by default, or for growth times the original if that is more. Each
+	// further attempt allows for growth times as much as the one before.
 	usualBytes = 1 << 20
 	growth     = 8
 )
 
 type fetchLimitKey struct{}
 
-// WithFetchLimit returns the context for an append whose batches consumers can fetch only up to a size in bytes.
+// WithFetchLimit returns a context that tells Convert the size in bytes of the largest batch that consumers can fetch.
+// A converted batch must not exceed it.
 func WithFetchLimit(ctx context.Context, bytes int) context.Context {
 	return context.WithValue(ctx, fetchLimitKey{}, bytes)
 }
 
-// Converter is shared by the partitions of a store.
+// Converter converts batches within one budget of memory, which the partitions of a store share.
 type Converter struct {
 	memory *workmem.Pool[backend.Partition]
 }
@@ -69,6 +71,7 @@ func (c *Converter) Convert(
 	if err != nil {
 		return record.Batch{}, nil, err
 	}
-	claim.Shrink(claim.Held() - 2*int64(cap(converted.Bytes))) // a store may copy it once
+	// Keep only the memory for the result, and for one more copy that the store may make of it.
+	claim.Shrink(claim.Held() - 2*int64(cap(converted.Bytes)))
 	return converted, claim.Release, nil
 }

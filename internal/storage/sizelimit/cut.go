@@ -9,14 +9,16 @@ import (
 )
 
 const (
-	// minNewest and maxNewest bound the newest bytes that a partition always keeps. The first is a block of the
-	// disk, and more than the markers after its last record. The second can be copied on a full disk.
+	// Each partition keeps its newest bytes, between minNewest and maxNewest of them. minNewest is one block of the
+	// disk, and more than the transaction markers that may follow the last record. maxNewest is small enough to be
+	// copied even on a full disk.
 	minNewest = 4 << 10
 	maxNewest = 4 << 20
 	// A piece of a large segment has up to 1/pieceDivisor of its partition.
 	pieceDivisor = 8
-	// A segment is tiny up to 1/tinyDivisor of the limit, and up to maxTiny. A copy takes several syncs, however
-	// little it frees, so a tiny segment waits until its last record is due, and then goes as far as it may.
+	// A segment is tiny if it has at most 1/tinyDivisor of the limit, and at most maxTiny. Cutting inside a segment
+	// needs a copy, which takes several syncs however little it frees. So a tiny segment is left alone until its last
+	// record is among the oldest, and then as much of it is deleted as the rules allow.
 	tinyDivisor = 128
 	maxTiny     = 1 << 20
 )
@@ -26,9 +28,10 @@ type cutter struct {
 	logs   []*log // those that are not spared
 	limit  int64
 	needed int64 // how much they have to lose
-	small  int64
+	small  int64 // see Plan.Small
 
-	// By topic: how much it may lose, and the number of its logs.
+	// Both are by the index of a topic. surplus is how much the topic may lose, and partitions is the number of its
+	// logs.
 	surplus, partitions map[int]int64
 }
 
@@ -48,7 +51,8 @@ func newCutter(logs []*log, limit, room int64) *cutter {
 	return c
 }
 
-// fairShare returns the largest size, up to most, that each topic can keep if all together may keep total.
+// fairShare returns the largest size, up to most, to which topics can be capped so that they fit into total. ascending
+// has their sizes. For sizes of 4, 26 and 60 and a total of 14, it is 5, because 4 + 5 + 5 = 14.
 func fairShare(ascending []int64, total, most int64) int64 {
 	for i, size := range ascending {
 		if share := total / int64(len(ascending)-i); size > share {
@@ -59,18 +63,20 @@ func fairShare(ascending []int64, total, most int64) int64 {
 	return most
 }
 
-// furthest returns the position after which a log keeps everything.
+// furthest returns the furthest position at which a log may be cut. Beyond it are the open transactions, and the newest
+// records or those that compaction is about to process.
 func (c *cutter) furthest(l *log) int64 {
 	newest := min(max(c.small/2/c.partitions[l.ref.Topic], minNewest), maxNewest)
 	return l.size - l.Unstable - max(newest, l.compacting)
 }
 
-// step is a segment, or a piece of a large one, without its obsolete records.
+// step is a range of a log that can be deleted as a unit: a segment, or a piece of a large one, without its obsolete
+// records.
 type step struct {
 	log        *log
 	begin, end int64
-	written    int64 // when its last record was; never before the previous step's
-	joined     bool  // it goes with the previous step, even if that was enough
+	written    int64 // when its last record was written; never before that of the previous step
+	joined     bool  // it is in the same tiny segment as the previous step, and is taken even if enough is freed
 }
 
 // appendSteps adds the steps by which a log can be shortened.
@@ -102,7 +108,9 @@ func (c *cutter) appendSteps(steps []step, l *log) []step {
 	return steps
 }
 
-// cutOldest takes the oldest steps that are allowed until they are enough, and returns their size.
+// cutOldest sets the cuts of the logs. It takes steps in the order in which they were written, until enough is freed,
+// and returns their size. It skips a step that would take its topic below the minimum, and then all later steps of that
+// log.
 func (c *cutter) cutOldest() (freed int64) {
 	if c.needed <= 0 {
 		return 0
@@ -125,8 +133,9 @@ func (c *cutter) cutOldest() (freed int64) {
 	return freed
 }
 
-// fitCopies takes back the cuts inside segments for whose copies there is no room, and reports whether there
-// are none. If that leaves nothing to delete, it cuts one log further, so that its copy fits.
+// fitCopies makes sure that the volume has room for the copies that the cuts need. scratch is the room that it has now.
+// A cut whose copy does not fit is moved back to the start of its segment. If nothing is then left to delete, one log
+// is cut further instead, so that its copy is small enough. fitCopies reports whether all copies fit as planned.
 func (c *cutter) fitCopies(logs []*log, scratch int64) bool {
 	freed := lists.Sum(logs, (*log).dropped)
 	var postponed []*log
@@ -144,7 +153,8 @@ func (c *cutter) fitCopies(logs []*log, scratch int64) bool {
 	return len(postponed) == 0
 }
 
-// cutOneFurther leaves only so many bytes of the first segment, in the first log where the other rules allow that.
+// cutOneFurther cuts one log so that only left bytes of its first segment remain to be copied. It takes the first log
+// in which the other rules allow that.
 func (c *cutter) cutOneFurther(logs []*log, left int64) {
 	for _, l := range logs {
 		position := l.Segments[0].Size - left
@@ -167,7 +177,8 @@ func cutsOf(logs []*log, limit int64) []Cut {
 	return lists.Map(inOrderOfCopying(logs), func(l *log) Cut { return Cut{Ref: l.ref, Position: l.cut, Piece: max(l.piece(limit), tiny(limit))} })
 }
 
-// segmentAt returns the segment with the byte at a position, and where it begins. At the log's end, that is an empty one.
+// segmentAt returns the segment that has the byte at a position, and the position at which it begins. At the end of the
+// log, it returns an empty segment.
 func (l *log) segmentAt(position int64) (begin int64, _ Segment) {
 	for _, g := range l.Segments {
 		if position < begin+g.Size {
@@ -193,6 +204,7 @@ func (l *log) copied() int64 {
 	return begin + g.Size - l.cut
 }
 
+// piece returns the size of the pieces into which a large segment of the log is divided.
 func (l *log) piece(limit int64) int64 {
 	return max(min(limit/segmentDivisor, l.live()/pieceDivisor), minNewest)
 }

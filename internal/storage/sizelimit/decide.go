@@ -10,18 +10,19 @@ import (
 const (
 	// A segment has up to 1/segmentDivisor of the limit.
 	segmentDivisor = 32
-	// The size may miss the limit by 1/slackDivisor of it, where that saves copying.
+	// The store's size may miss the limit by 1/slackDivisor of the limit, if that saves copying.
 	slackDivisor = 16
-	// A topic with up to 1/smallDivisor of the limit is small. The topics that are not spared also keep that
-	// much together, or their records would be deleted as they arrive, for a limit that still is not met.
+	// A topic with up to 1/smallDivisor of the limit is small, and loses nothing. The topics that are not spared also
+	// get at least that much together, even if the spared ones fill the limit. Otherwise their records would be deleted
+	// as they arrive, and the limit would still not be met.
 	smallDivisor = 10
 	// Active segments may have 1/activeDivisor of the space of the topics that are shortened.
 	activeDivisor = 8
 	// A partition is compacted early once 1/dirtyDivisor of it is dirty. Each pass reads all of it.
 	dirtyDivisor = 8
-	// LagDivisor allows a store 1/LagDivisor of the limit too much, for deletions that follow the appends.
+	// A store may exceed the limit by 1/LagDivisor of it, because deletions lag behind appends.
 	LagDivisor = 4
-	// The store is checked so often while its appends could use up the headroom.
+	// checksPerHeadroom is how often the store is checked in the time that its appends take to fill the headroom.
 	checksPerHeadroom = 4
 	// A limit looks mistyped if the store is mistypedFactor times as large. A missing digit makes that ten.
 	mistypedFactor = 8
@@ -32,7 +33,8 @@ type log struct {
 	*Partition
 	ref  Ref
 	size int64
-	// spared is set if it may lose only obsolete records, and keepsAll if that holds for a mirror's source too.
+	// spared is set if the log may lose only obsolete records. keepsAll is the same, but is not set merely because the
+	// topic is a mirror: a mirror's source may well delete records.
 	spared, keepsAll bool
 
 	compacting int64 // the bytes that compaction may be about to free
@@ -42,7 +44,7 @@ type log struct {
 // live returns the size without the obsolete records.
 func (l *log) live() int64 { return l.size - l.Obsolete }
 
-// lasting returns the least size that is left after all that costs nothing.
+// lasting returns the size that is left without the obsolete records, if compaction frees all that it may.
 func (l *log) lasting() int64 { return l.live() - l.compacting }
 
 // dirty returns the dirty bytes that are not obsolete.
@@ -68,7 +70,8 @@ func where(logs []*log, keep func(*log) bool) []*log {
 
 func refs(logs []*log) []Ref { return lists.Map(logs, func(l *log) Ref { return l.ref }) }
 
-// largest returns the logs with the most of something, until the others together have no more than rest.
+// largest returns the logs with the largest amounts. It takes as few as it can, such that the amounts of the others add
+// up to no more than rest.
 func largest(logs []*log, amount func(*log) int64, rest int64) []*log {
 	excess := lists.Sum(logs, amount) - rest
 	if excess <= 0 {
@@ -114,8 +117,9 @@ func Decide(s Store) Plan {
 	reserved := lists.Sum(online, func(l *log) int64 { return l.Reserved })
 	target := s.target(reserved)
 
-	// A limit that the store has once been near stays trusted through any burst. It loses the trust if
-	// spared topics outgrow it, because a promotion or a new config can expose those all at once.
+	// A limit is trusted if the store is less than about mistypedFactor times as large. Once trusted, it stays so
+	// through any burst of appends. It loses that trust only if the spared topics alone grow that large, because a
+	// promotion or a new config can expose all their records to the limit at once.
 	plan := Plan{Trusted: live/mistypedFactor <= limit || s.Trusted && lists.Sum(spared, (*log).live)/mistypedFactor <= limit}
 	scale := limit
 	if !plan.Trusted {
@@ -124,7 +128,7 @@ func Decide(s Store) Plan {
 	plan.SegmentBytes = scale / segmentDivisor
 	plan.CheckAfter = min(scale/slackDivisor, maxHeadroom) / checksPerHeadroom
 
-	// Rule 1.
+	// Rule 1 of the package comment: first free what costs no data.
 	plan.Release = refs(where(online, func(l *log) bool { return l.Reserved > 0 }))
 	if size > target {
 		cutObsolete(online, max(target-live, s.toleratedObsolete(scale)))
@@ -136,7 +140,8 @@ func Decide(s Store) Plan {
 		target = s.target(reserved - lists.Sum(logs, func(l *log) int64 { return l.compacting }))
 	}
 
-	// Rules 2 to 5: the topics that are not spared get share from the limit, and room from the volume.
+	// Rules 2 to 5. share is what the limit leaves for the topics that are not spared. room is what they may really
+	// keep, which is less if the volume is short of space.
 	sparedSize := lists.Sum(spared, (*log).lasting)
 	share := max(limit-sparedSize, limit/smallDivisor)
 	room := share
@@ -171,8 +176,9 @@ func Decide(s Store) Plan {
 	return plan
 }
 
-// toleratedObsolete returns how many obsolete bytes may wait for the rest of their segments. A mirror always
-// has some, because its segments end elsewhere than its source's, and would otherwise copy each of them.
+// toleratedObsolete returns how many obsolete bytes may stay until the rest of their segments is obsolete too. A mirror
+// always has such bytes, because its segments end at other offsets than its source's. Without this tolerance, it would
+// have to copy every segment.
 func (s Store) toleratedObsolete(limit int64) int64 {
 	if s.Volume.Total > 0 {
 		return min(limit/slackDivisor, max(s.Volume.Free/2, 0))
@@ -180,7 +186,8 @@ func (s Store) toleratedObsolete(limit int64) int64 {
 	return limit / slackDivisor
 }
 
-// cutObsolete deletes the obsolete segments, and obsolete parts of others until only so many bytes of those are left.
+// cutObsolete cuts off the segments that are wholly obsolete. It also cuts inside the segments with the most obsolete
+// bytes, until no more than tolerated of such bytes remain.
 func cutObsolete(logs []*log, tolerated int64) {
 	var divisible []*log
 	for _, l := range logs {
@@ -195,7 +202,8 @@ func cutObsolete(logs []*log, tolerated int64) {
 	}
 }
 
-// compactEarly returns the logs in which compaction is worth its cost, leaving out up to so many dirty bytes.
+// compactEarly returns the logs to compact now, among those that are dirty enough to be worth it. It takes the
+// dirtiest, until the others have no more than tolerated dirty bytes together.
 func compactEarly(logs []*log, tolerated int64) []*log {
 	worthwhile := where(logs, func(l *log) bool { return l.dirty() >= l.live()/dirtyDivisor })
 	chosen := largest(worthwhile, (*log).dirty, tolerated)
@@ -205,8 +213,8 @@ func compactEarly(logs []*log, tolerated int64) []*log {
 	return chosen
 }
 
-// rollEarly returns the logs whose active segments take too much. With many partitions, all records could
-// otherwise be in those, and every deletion would need a copy.
+// rollEarly returns the logs that should begin a new segment, because the active segments take too much space. With
+// many partitions, all records could otherwise be in active segments, and every deletion would need a copy.
 func rollEarly(logs []*log, limit, target int64) []*log {
 	kept := lists.Sum(where(logs, func(l *log) bool { return l.keepsAll }), (*log).lasting)
 	room := max(target-kept, limit/smallDivisor)

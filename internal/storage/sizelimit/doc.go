@@ -1,24 +1,33 @@
-// Package sizelimit decides what storage.size_limit does. [Decide] is a pure function from the state of a
-// store to a [Plan]. The embedded store's cleaner carries the plan out, and doctor shows it in advance.
+// Package sizelimit decides what storage.size_limit does. [Decide] is a pure function from the state of a store to a
+// [Plan]. The embedded store's cleaner carries the plan out, and doctor shows it in advance.
+//
+// # Terms
+//
+//   - A position counts the bytes from the beginning of a partition's first segment. A cut deletes all before a
+//     position.
+//   - Records are obsolete if they have expired or are below the log start offset, and live otherwise.
+//   - Records are dirty if compaction has not looked at them yet.
+//   - A topic is spared if the limit may not delete its live records. See [Topic.Spared].
+//   - A limit is trusted unless it looks mistyped, because the store is far larger.
 //
 // # Rules
 //
-//  1. What costs nothing goes first: space that the file system has reserved, records that have expired or
-//     are below the log start offset, and superseded values. No other record is deleted for their space.
-//  2. A [Topic.Spared] topic keeps all its records, and no topic is taken below [Plan.Small].
-//  3. Among the rest, what was written first goes first. Timestamps are no input, because producers choose them.
-//  4. At most a sixteenth of the limit, or one batch, is deleted beyond what is needed. Each partition keeps
-//     its newest records, and all from its first open transaction on.
-//  5. A volume that is short of space lowers the limit, but leaves the topics half of what that gives them.
-//     A limit that looks mistyped deletes nothing.
+//  1. Space that costs no data is freed first: space that the file system has reserved, obsolete records, and values that
+//     compaction can remove. No other record is deleted to gain that same space.
+//  2. A spared topic keeps all its records, and no topic is shortened below [Plan.Small].
+//  3. Among the rest, what was written first is deleted first. Timestamps do not count, because producers choose them.
+//  4. At most a sixteenth of the limit, or one batch, is deleted beyond what is needed. Each partition keeps its newest
+//     records, and all from its first open transaction on.
+//  5. If the volume is short of space, the store shrinks below the limit, but the topics keep at least half of what the
+//     limit gives them. A limit that looks mistyped deletes nothing.
 //  6. A mirror gets segments as small as any other topic's, so it frees what its source deletes.
 //
 // # Large segments
 //
-// A file can only be deleted whole, so the plan keeps segments small. One that is large anyway, because it is
-// older than the limit, is cut: the records that stay are copied into small segments, so that they need not
-// be copied again. Punching a hole would need no copy, but earlier releases would take the hole for damage.
+// A file can only be deleted whole, so the plan keeps segments small. A segment may be large anyway, because it was
+// written before the limit was set. It is then cut: the records that stay are copied into small segments, so that they
+// need not be copied again. Punching a hole would need no copy, but earlier releases would take the hole for damage.
 //
-// If the volume has no room for any such copy, one partition loses more than rule 3 says, which makes room for
-// the others. The other rules hold even then.
+// If the volume has no room for any such copy, one partition loses more than rule 3 says, which makes room for the
+// others. The other rules hold even then.
 package sizelimit

@@ -7,7 +7,7 @@ import (
 	"github.com/iggykafka/gateway/internal/util/parse"
 )
 
-// minLimit keeps a share that lacks its percent sign from deleting everything.
+// minLimit is the smallest limit in bytes. It keeps "80", meant as 80%, from deleting everything.
 const minLimit = 1 << 20
 
 // Limit is a limit on the size of all segments together. The zero value is no limit.
@@ -45,7 +45,8 @@ func Parse(text string) (Limit, error) {
 // IsSet reports whether there is a limit.
 func (l Limit) IsSet() bool { return l != Limit{} }
 
-// On returns the limit in bytes on a volume of a size. It returns 0 for a share of a size that is unknown (0 or -1).
+// On returns the limit in bytes on a volume of the given size. It returns 0 if the limit is a percentage and the size
+// is unknown (0 or -1).
 func (l Limit) On(volume int64) int64 {
 	return l.bytes + int64(float64(max(volume, 0))*l.percent/100)
 }

@@ -58,7 +58,7 @@ type Partition struct {
 	Obsolete int64
 	// Unstable is the size of the records from the last stable offset on.
 	Unstable int64
-	// Dirty is the size of the records before those at which compaction has not looked yet.
+	// Dirty is the size of the stable records that compaction has not looked at yet.
 	Dirty int64
 }
 
@@ -67,7 +67,7 @@ type Segment struct {
 	Size int64
 	// First and Last are when the store wrote its first and last records, in Unix ms.
 	First, Last int64
-	// Head is the size of a beginning that is known to be indivisible, as a batch is.
+	// Head is the size of a first part of the segment that is known to be indivisible, such as one large batch.
 	Head int64
 }
 
@@ -76,15 +76,15 @@ func (g Segment) WrittenAt(size int64) int64 {
 	return g.First + int64(float64(g.Last-g.First)*(float64(size)/float64(g.Size)))
 }
 
-// Size returns that of all segments.
+// Size returns the size of all segments of the partition.
 func (p Partition) Size() int64 {
 	return lists.Sum(p.Segments, func(g Segment) int64 { return g.Size })
 }
 
-// Size returns that of all segments.
+// Size returns the size of all segments of the topic.
 func (t Topic) Size() int64 { return lists.Sum(t.Partitions, Partition.Size) }
 
-// Size returns that of all segments.
+// Size returns the size of all segments of the store.
 func (s Store) Size() int64 { return lists.Sum(s.Topics, Topic.Size) }
 
 // Spared reports whether the limit must leave a topic's records alone. A mirror must keep what its source has.
@@ -92,8 +92,8 @@ func (t Topic) Spared() bool { return t.keepsAll() || t.isMirror() }
 
 func (t Topic) isMirror() bool { return t.Config.MirrorSource != "" }
 
-// keepsAll reports whether a topic is internal, as a leading underscore says by convention, or has records
-// that never expire. In that case, retention.bytes is the only bound that its owner has agreed to.
+// keepsAll reports whether a topic is internal, as a leading underscore says by convention, or has records that never
+// expire. The owner of such a topic has agreed to no deletion other than by retention.bytes.
 func (t Topic) keepsAll() bool {
 	internal := strings.HasPrefix(t.Name, "_") || t.HoldsState
 	return internal || !t.Config.Delete || t.Config.RetentionMs < 0 || t.Config.RetentionMs >= foreverMs
@@ -114,7 +114,8 @@ func (s Store) headroom() int64 { return min(s.limit()/slackDivisor, maxHeadroom
 // ShortOfSpace reports whether the volume lacks that headroom.
 func (s Store) ShortOfSpace() bool { return s.Volume.Total > 0 && s.Volume.Free < s.headroom() }
 
-// target returns the size that both the limit and the volume allow, once the volume has gained so much space.
+// target returns the size of the store that both the limit and the volume allow, if the volume gains gained bytes of
+// free space.
 func (s Store) target(gained int64) int64 {
 	if s.Volume.Total <= 0 {
 		return s.limit()

@@ -1,4 +1,4 @@
-// Package timesearch bounds the memory of a store's lookups by time.
+// Package timesearch bounds the memory of a store's searches by timestamp, which have to read and decompress batches.
 package timesearch
 
 import (
@@ -12,11 +12,13 @@ import (
 const (
 	// ReadBytes bounds the batches that lookups hold, and DecoderBytes their decoders. One lookup may exceed each.
 	ReadBytes, DecoderBytes = 128 << 20, 64 << 20
-	// readSpare is high because a read can stall. A partition then keeps only a sixteenth of the free memory.
+	// readSpare is the workmem.Options.Spare of reads. It is high because a read can stall, and holds its memory
+	// meanwhile. With 15, one partition gets only about a sixteenth of the free memory.
 	readSpare = 15
 )
 
-// Memory is shared by the partitions of a store. A lookup takes memory for reading first, and does no I/O while it has a decoder.
+// Memory is shared by the partitions of a store. It has one pool for reads and one for decoders. A lookup must reserve
+// for its read first, and must do no I/O while it has a decoder.
 type Memory struct {
 	reads, decoders *workmem.Pool[backend.Partition]
 }

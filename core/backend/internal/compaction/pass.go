@@ -76,8 +76,8 @@ type Pass struct {
 	latest    map[keyHash]int64 // offset of the latest committed record
 }
 
-// NewPass returns a pass over a log that is compacted before from, and may be
-// compacted before end. The pass ends earlier if it meets more than maxKeys keys.
+// NewPass returns a pass that indexes the offsets from from up to end. Earlier passes have compacted the log before
+// from. The pass ends earlier if it meets more than maxKeys keys.
 func NewPass(from, end int64, maxKeys int) *Pass {
 	return &Pass{from: from, end: end, maxKeys: max(maxKeys, 1), latest: map[keyHash]int64{}}
 }
@@ -88,8 +88,8 @@ func (p *Pass) End() int64 { return p.end }
 // Keys returns the number of keys in the index.
 func (p *Pass) Keys() int { return len(p.latest) }
 
-// Latest returns the offset of each indexed key's latest record, in no order. Of the other records that
-// Index has accepted, only those without a key can get another verdict than Remove.
+// Latest returns the offset of each indexed key's latest record, in no order. Every other record that Index has
+// accepted gets the verdict Remove, unless it has no key.
 func (p *Pass) Latest() iter.Seq[int64] { return maps.Values(p.latest) }
 
 // Index adds a record to the key index. It reports false if the pass ends at or

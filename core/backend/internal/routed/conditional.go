@@ -7,8 +7,8 @@ import (
 	"github.com/iggykafka/gateway/internal/storage"
 )
 
-// appendIfEnd is a method of its own, so that a leader of an older release refuses it instead of
-// ignoring the condition.
+// appendIfEnd is the conditional append. It is a method of its own, and not a field of an ordinary append: a leader of
+// an older release refuses an unknown method, but would ignore an unknown field.
 var appendIfEnd = newMethod("AppendAt", leaderWrite, func(s Store, ctx context.Context, a storage.ConditionalAppend) (peer.Empty, error) {
 	return peer.Empty{}, storage.ConditionalAppenderOf(s)(ctx, a)
 })

@@ -2,10 +2,10 @@ package routed
 
 import "context"
 
-// entries travels for the kinds that only the controller has.
+// entries is sent to the controller only for the kinds of entries that other gateways do not have.
 //
-// ChangeEntries is not routed. The store sends a member's changes itself, in a way that lets the
-// controller refuse those of a gateway whose lease has ended.
+// ChangeEntries is not routed here. The store itself sends changes to the controller, in a way that lets the controller
+// refuse them if the sender's lease has ended.
 var entries = newMethod("Entries", controllerRead, Store.Entries)
 
 // Entries implements backend.Entries.

@@ -34,15 +34,17 @@ type groupPage struct {
 	More   bool
 }
 
+// expiry is the request of ExpireOffsets. The callback keep cannot be sent, so the caller evaluates it for each topic.
 type expiry struct {
 	Group  string
 	Before time.Time
-	// Topics has those whose offsets may expire. One that the caller does not know yet is kept.
+	// Topics has the topics whose offsets may expire, unless All is set. So a topic that the caller does not know yet
+	// keeps its offsets.
 	Topics map[string]bool
 	All    bool
 }
 
-// optional is a slice that stays different from nil when it is empty, which gob's slices do not.
+// optional is a slice for which nil and empty remain different when it is sent. gob decodes both as nil.
 type optional[T any] struct {
 	Present bool
 	Items   []T
@@ -59,7 +61,7 @@ func (o optional[T]) slice() []T {
 
 var (
 	newProducerID = newMethod("NewProducerID", controllerRead, func(s Store, ctx context.Context, _ peer.Empty) (int64, error) {
-		return s.NewProducerID(ctx) // an ID that nobody receives is no change
+		return s.NewProducerID(ctx) // it counts as a read, because an ID that nobody receives does no harm
 	})
 	commitOffsets = newMethod("CommitOffsets", offsetsWrite, func(s Store, ctx context.Context, r groupCommits) (peer.Empty, error) {
 		if r.Admitted {
@@ -95,6 +97,7 @@ func (b *Backend) NewProducerID(ctx context.Context) (int64, error) {
 
 // CommitOffsets implements backend.Offsets.
 func (b *Backend) CommitOffsets(ctx context.Context, group string, commits []backend.Commit) error {
+	// A context's values are not sent. OffsetLimitFor reveals whether ctx comes from backend.WithAdmittedOffsets.
 	_, err := commitOffsets.onController(ctx, b, groupCommits{group, commits, backend.OffsetLimitFor(ctx, 1) > 1})
 	return err
 }

@@ -30,7 +30,7 @@ type withBounds[T any] struct {
 
 type span struct{ Offset, Max int64 }
 
-// appended is a backend.Appended whose error can travel.
+// appended is a backend.Appended whose error can be sent to another gateway.
 type appended struct {
 	Err                              *peer.Error
 	BaseOffset, LogStart, AppendTime int64
@@ -64,13 +64,15 @@ func unpack[T, Response any](
 	return func(s Store, ctx context.Context, r at[T]) (Response, error) { return f(s, ctx, r.Partition, r.Value) }
 }
 
-// Append implements backend.Logs. If this gateway leads all the partitions, it does not follow
-// one that moves during the call: the next append may have begun, and would overtake this one.
+// Append implements backend.Logs.
+//
+// If this gateway leads all the partitions, the call goes straight to the store, and is not retried if a partition
+// moves meanwhile. The store may already have let the connection's next append begin, which would overtake the retry.
 func (b *Backend) Append(ctx context.Context, batches []backend.Append) []backend.Appended {
 	if !slices.ContainsFunc(batches, func(a backend.Append) bool { return !b.leads(a.Partition) }) {
 		return b.Store.Append(ctx, batches)
 	}
-	// The connection's next append must not begin while a retry is possible.
+	// Here a batch may be retried on another leader. So disable backend.Queued, which lets the next append begin.
 	ctx = backend.WithQueued(ctx, func() {})
 	return scaleout.Scatter[backend.Append, backend.Appended]{
 		Partition: func(a backend.Append) backend.Partition { return a.Partition },

@@ -9,7 +9,7 @@ import (
 	"github.com/iggykafka/gateway/internal/scaleout/peer"
 )
 
-// kind is where a call runs, and what it does there.
+// kind says on which gateway a call runs, and whether it changes anything there.
 type kind int
 
 const (
@@ -17,7 +17,7 @@ const (
 	leaderWrite
 	controllerRead
 	controllerWrite
-	offsetsWrite // on the controller
+	offsetsWrite // a controllerWrite that may change committed offsets
 )
 
 // method is a call that any gateway can make on the store of any other.
@@ -47,8 +47,9 @@ func (m *method[Request, Response]) serve(b *Backend) {
 	})
 }
 
-// unknownAsNotLeader makes the caller retry. It knows the partition, so either this gateway has
-// not heard of it yet, or the caller is about to hear that it was deleted.
+// unknownAsNotLeader turns an unknown topic or partition into backend.ErrNotLeader, so that the calling gateway
+// retries. That gateway knows the partition. So either this one has not heard of its creation yet, or the caller is
+// about to hear of its deletion.
 func unknownAsNotLeader(err error) error {
 	if errors.Is(err, backend.ErrUnknownTopic) || errors.Is(err, backend.ErrUnknownPartition) {
 		return backend.ErrNotLeader
@@ -66,7 +67,11 @@ func (m *method[Request, Response]) onController(ctx context.Context, b *Backend
 	return m.route(ctx, b, request, func() int32 { return b.Membership().Controller })
 }
 
-// route asks the local store before each attempt. It may have become responsible, or know why nobody is.
+// route runs the method on the local store. If the store refuses because another gateway is responsible, route sends
+// the call to the gateway that target names, with retries.
+//
+// Each retry begins with the local store again. This gateway may have become responsible meanwhile. And if no gateway
+// is, the local store's error gives the reason.
 func (m *method[Request, Response]) route(ctx context.Context, b *Backend, request Request, target func() int32) (response Response, err error) {
 	if response, err = m.run(b.Store, ctx, request); !scaleout.Refused(err) {
 		return response, err

@@ -27,7 +27,8 @@ type growth struct {
 	Total int32
 }
 
-// swap replaces configs if they are still Old. Unless Replace is set, it only reads them.
+// swap is a request to the controller to replace configs with New, if they are still Old. Unless Replace is set, it
+// only reads them. AlterTopic and AlterTopicDefaults use it because their callback cannot be sent to another gateway.
 type swap[Configs any] struct {
 	Topic    uuid.UUID // zero for the topic defaults
 	Replace  bool
@@ -98,8 +99,8 @@ func (b *Backend) AlterTopicDefaults(ctx context.Context, change func(topicconfi
 	return b.synced(ctx, err)
 }
 
-// synced returns the result of a change once this gateway has the state that the controller
-// based it on.
+// synced returns result after this gateway has caught up with the controller, so that the caller then sees the change,
+// or the state that made it fail. It does not wait if the controller was unavailable or the outcome is unknown.
 func (b *Backend) synced(ctx context.Context, result error) error {
 	if !errors.Is(result, backend.ErrUnavailable) && !errors.Is(result, backend.ErrOutcomeUnknown) {
 		b.router.CatchUp(ctx)
@@ -107,7 +108,8 @@ func (b *Backend) synced(ctx context.Context, result error) error {
 	return result
 }
 
-// compareAndSwap applies change to the controller's configs, until nobody has changed them in between.
+// compareAndSwap reads the controller's configs, applies change locally, and asks the controller to store the result.
+// It starts over if the configs have changed in between.
 func compareAndSwap[Configs any](
 	ctx context.Context, b *Backend, m *method[swap[Configs], swapped[Configs]], topic uuid.UUID, change func(Configs) (Configs, error),
 ) error {
@@ -130,7 +132,7 @@ func compareAndSwap[Configs any](
 	return fmt.Errorf("%w: the configs keep changing", backend.ErrUnavailable)
 }
 
-// apply makes the swap with one of the store's methods that take a callback.
+// apply performs the swap on the controller. alter is the store's AlterTopic or AlterTopicDefaults.
 func (s swap[Configs]) apply(equal func(a, b Configs) bool, alter func(func(Configs) (Configs, error)) error) (swapped[Configs], error) {
 	var result swapped[Configs]
 	keep := errors.New("keep the configs")

@@ -54,8 +54,8 @@ func Load(configs Resolver, value []byte) (changed bool, err error) {
 	return true, nil
 }
 
-// Prepare applies a change to the present defaults. It returns a catalog with the result, and
-// the value to store and then to Load.
+// Prepare applies a change to the present defaults, without putting it into effect. It returns a catalog with the
+// result, and its encoded value. The caller stores that value, and then passes it to Load.
 func Prepare(configs Resolver, change func(topicconfig.Defaults) (topicconfig.Defaults, error)) (*topicconfig.Catalog, []byte, error) {
 	catalog, ok := configs.(*topicconfig.Catalog)
 	if !ok {

@@ -55,7 +55,7 @@ func (x *Index) markChanged(first int64, a *backend.AbortedTransaction) {
 	x.changed[first] = a
 }
 
-// setAborted takes over a slice in any order, and computes its LastStable fields.
+// setAborted replaces the aborted transactions with all, which it keeps and sorts. It computes their LastStable fields.
 func (x *Index) setAborted(all []backend.AbortedTransaction) {
 	slices.SortFunc(all, func(a, b backend.AbortedTransaction) int {
 		return cmp.Or(cmp.Compare(a.MarkerOffset, b.MarkerOffset), cmp.Compare(a.FirstOffset, b.FirstOffset))
@@ -68,13 +68,14 @@ func (x *Index) setAborted(all []backend.AbortedTransaction) {
 	x.aborted = all
 }
 
-// Rebuild finds the open transactions again, in a log that now ends at end. Transactions
-// that have ended keep their outcome, even if their marker is lost. The index must have every
-// aborted transaction of the log before covered. After an error, the index must not be used.
+// Rebuild finds the open transactions again, after the log has been truncated to end. A transaction that had ended
+// keeps its outcome, even if its marker is lost. After an error, the index must not be used.
 //
-// scan must pass apply the batches of the log, in order. It may start at the log start
-// offset, or at what FirstUnstable returned at any time when the log ended at or
-// before end.
+// covered is the offset up to which the index has every aborted transaction of the log. So a transactional batch before
+// covered is known to be committed, unless the index has its transaction as aborted or open.
+//
+// scan must call apply for the batches of the log, in order. It may start at the log start offset, or at what
+// FirstUnstable returned at any time when the log ended at or before end.
 func (x *Index) Rebuild(end, covered, now int64, scan func(apply func(*record.Batch)) error) error {
 	x.forget(func(a backend.AbortedTransaction) bool { return a.FirstOffset >= end })
 	known, before := x.aborted, x.producers
@@ -89,6 +90,7 @@ func (x *Index) Rebuild(end, covered, now int64, scan func(apply func(*record.Ba
 	err := scan(func(b *record.Batch) {
 		p := before[b.ProducerID]
 		wasOpen := p.isOpen() && b.BaseOffset >= p.first
+		// Skip the batches of transactions whose outcome is known, so that they do not become open again.
 		if _, aborted := find(b.ProducerID, b.BaseOffset); b.Control() || !aborted && (wasOpen || b.BaseOffset >= covered) {
 			x.Apply(b, now)
 		}

@@ -9,11 +9,12 @@ import (
 	"github.com/iggykafka/gateway/core/record"
 )
 
-// errGuardLost is no fault of the producer, whose retry gets a new guard.
+// errGuardLost is for a guard from an earlier index of the partition. It matches backend.ErrUnavailable, so that the
+// producer retries, and gets a new guard.
 var errGuardLost = fmt.Errorf("%w: %w: the partition has been reloaded since the batch was verified", backend.ErrInvalidTxnState, backend.ErrUnavailable)
 
-// guard is shared by all writes of a producer's transaction. It is never stored: a restart or
-// a reload invalidates it.
+// guard is the partition's side of a backend.Guard. All writes of a producer's transaction share it. A write is
+// "announced" when Index.Guard is called for it. A guard is never stored, so a restart or a reload invalidates it.
 type guard struct {
 	token uint64 // 0: no guard has been handed out. The upper half is Index.instance.
 	epoch int16  // the highest that was announced
@@ -23,9 +24,11 @@ type guard struct {
 	firstSequence int32
 }
 
-// afterMarker returns what remains of a guard. The first write of a transaction can take its guard
-// before the last transaction's marker arrives. That marker has a lower epoch, or the same one if
-// it is bumped; see backend.Marker.EpochPerTransaction.
+// afterMarker returns the guard that is valid after a marker with the given epoch.
+//
+// Normally the marker invalidates the guard. But the first write of the next transaction can take its guard before the
+// previous transaction's marker arrives, and that guard must survive. Such a marker has a lower epoch than the guard.
+// With bumped, it may also have the same epoch: see backend.Marker.EpochPerTransaction.
 func (g guard) afterMarker(epoch int16, bumped bool) guard {
 	if g.epoch > epoch || g.epoch == epoch && bumped {
 		g.minEpoch = g.epoch
@@ -88,7 +91,7 @@ func (x *Index) CheckEpoch(producerID int64, epoch int16) error {
 	return nil
 }
 
-// Admit decides about a batch that is not a duplicate. sequenced reports that
+// Admit returns an error if a batch must not be appended. The batch must not be a duplicate. sequenced reports that
 // producerstate knows the producer, and so has checked the batch's sequence.
 func (x *Index) Admit(b *record.Batch, g backend.Guard, sequenced bool) error {
 	p := x.producers[b.ProducerID]
@@ -112,7 +115,7 @@ func (x *Index) Admit(b *record.Batch, g backend.Guard, sequenced bool) error {
 	return nil
 }
 
-// CheckMarker decides about a marker, and returns the batch to store for it.
+// CheckMarker returns the batch to store for a marker, or an error if the marker is fenced.
 func (x *Index) CheckMarker(m backend.Marker, now int64) (record.Batch, error) {
 	if err := x.checkProducer(m.ProducerID, m.ProducerEpoch); err != nil {
 		return record.Batch{}, err

@@ -6,9 +6,9 @@ import (
 	"slices"
 )
 
-// A producer without an open transaction is "finished". There can be many, so a backend may store each
-// by itself, when Index.Changed names it, and keep only some of them in the index. It must Load a
-// producer before any call that concerns it.
+// A producer without an open transaction is "finished". A partition can have too many of those to write them all into
+// each checkpoint. So a backend may store each separately, whenever Index.Changed names it, and keep only some of them
+// in the index. It must then Load a stored producer before any call that concerns that producer.
 
 // AppendOpen is like AppendProducers, but leaves out the finished ones.
 func (x *Index) AppendOpen(b []byte) []byte {
@@ -18,7 +18,8 @@ func (x *Index) AppendOpen(b []byte) []byte {
 	return b
 }
 
-// EncodeFinished returns an encoded producer, or nil if it is not finished, or the log has nothing of it.
+// EncodeFinished returns the encoded state of a finished producer. It returns nil if the producer is unknown, has an
+// open transaction, or has never written to the log.
 func (x *Index) EncodeFinished(producerID int64) []byte {
 	p := x.producers[producerID]
 	if p == nil || p.isOpen() || p.epoch == none {
@@ -27,7 +28,7 @@ func (x *Index) EncodeFinished(producerID int64) []byte {
 	return p.appendTo(nil)
 }
 
-// Load adds a result of EncodeFinished, unless the index has that producer.
+// Load adds a producer that EncodeFinished has encoded, unless the index has that producer already.
 func (x *Index) Load(encoded []byte) error {
 	p, ok := decodeProducer(encoded)
 	if !ok || p.isOpen() {
@@ -50,7 +51,8 @@ func (x *Index) Unload() {
 	}
 }
 
-// Since returns the time from which a result of EncodeFinished expires.
+// Since returns when a producer that EncodeFinished has encoded was last active, in Unix ms. The producer's expiration
+// counts from that time.
 func Since(encoded []byte) (int64, error) {
 	p, ok := decodeProducer(encoded)
 	if !ok {
@@ -59,7 +61,8 @@ func Since(encoded []byte) (int64, error) {
 	return p.since, nil
 }
 
-// Finished returns the finished producers in a result of AppendProducers, by ID, as EncodeFinished does.
+// Finished yields the ID and the encoding of each finished producer in a result of AppendProducers. The encoding is
+// that of EncodeFinished.
 func Finished(producers []byte) iter.Seq2[int64, []byte] {
 	return func(yield func(int64, []byte) bool) {
 		for b := range slices.Chunk(producers, producerSize) {
@@ -70,7 +73,8 @@ func Finished(producers []byte) iter.Seq2[int64, []byte] {
 	}
 }
 
-// WithoutFinished returns a copy of the rest. That includes invalid bytes, which Restore rejects.
+// WithoutFinished returns a copy of a result of AppendProducers without the finished producers. It keeps invalid bytes,
+// so that Restore rejects them.
 func WithoutFinished(producers []byte) (rest []byte) {
 	for b := range slices.Chunk(producers, producerSize) {
 		if !isFinished(b) {

@@ -1,6 +1,5 @@
-// Package txnindex is what a partition knows about transactions: which are open, which
-// were aborted, and which writes are fenced. It implements the rules of
-// backend.Transactions for every backend, and does no I/O.
+// Package txnindex tracks the transactions of a partition: which are open, which were aborted, and which writes are
+// fenced. It implements the rules of backend.Transactions for every backend, and does no I/O.
 //
 // A backend that appends a batch with a producer id calls, under its append lock:
 //
@@ -11,9 +10,15 @@
 //
 // For a marker, it calls [Index.CheckMarker] and then Apply.
 //
-// The log is the truth. A backend stores the index as a checkpoint, and after a crash
-// applies the batches that follow the checkpoint. If the log has lost batches that the
-// checkpoint knows, it calls [Index.Rebuild], or [Index.Loss] and [Index.Settle].
+// The index is derived from the log. A backend stores it as a checkpoint, and after a crash applies the batches that
+// follow the checkpoint. If the log has lost batches that the checkpoint includes, it calls [Index.Rebuild], or
+// [Index.Loss] and [Index.Settle].
+//
+// The package uses these terms:
+//
+//   - A guard permits the writes of a transaction that the coordinator has verified. See backend.Guard.
+//   - A producer is finished if it has no open transaction.
+//   - A transaction is in doubt if the log may have lost its marker. loss.go has the rules for it.
 package txnindex
 
 import (
@@ -27,7 +32,7 @@ import (
 	"github.com/iggykafka/gateway/core/record"
 )
 
-// none stands for an unknown epoch, and for the first offset of no transaction.
+// none stands for an unknown epoch, and for the first offset of a producer without an open transaction.
 const none = -1
 
 // Index is the transactional state of one partition. The zero value is empty. It is not
@@ -40,10 +45,11 @@ type Index struct {
 	open      []*producer // by first offset
 	// aborted is ordered by marker offset. Readers share it, so elements never change.
 	aborted []backend.AbortedTransaction
-	// changed holds the elements that were added to aborted since the last call of
-	// TakeChanges, and nil for those that were removed, by first offset.
+	// changed has the changes to aborted since the last call of TakeChanges, by first offset. The value is nil for a
+	// transaction that was removed.
 	changed map[int64]*backend.AbortedTransaction
-	// instance tells this index's guards from those of an earlier one. It is 0 before the first.
+	// instance is a random number that distinguishes this index's guards from those of an earlier index of the
+	// partition. It is 0 until the first guard is handed out.
 	instance uint32
 }
 
@@ -56,7 +62,9 @@ type producer struct {
 	guard            guard
 	// bumped is EpochPerTransaction of the marker that is being written. The log does not hold it.
 	bumped bool
-	// doubtBefore is 0, or the offset of a loss that may include the open transaction's marker.
+	// doubtBefore is 0 unless the open transaction is in doubt. It is then the first offset of the loss that may
+	// include the transaction's marker, or math.MaxInt64 after a restore from a checkpoint, which does not keep that
+	// offset.
 	doubtBefore int64
 }
 
@@ -74,8 +82,8 @@ func (x *Index) Apply(b *record.Batch, now int64) {
 			if m.Commit && m.ProducerEpoch == p.epoch && p.inDoubt() {
 				x.abortDoubted(p, b.BaseOffset)
 			}
-			// A commit raises the epoch by at most one. A higher one is of a later transaction,
-			// so the log has lost the marker of the open one.
+			// A transaction's own commit marker raises the epoch by at most one. A marker with a higher epoch belongs
+			// to a later transaction. The log has then lost the marker of the open one, which counts as aborted.
 			x.end(p, m.Commit && int(m.ProducerEpoch) <= int(p.epoch)+1, b.BaseOffset)
 			p.epoch, p.coordinatorEpoch, p.since = m.ProducerEpoch, m.CoordinatorEpoch, now
 			p.guard, p.bumped = p.guard.afterMarker(m.ProducerEpoch, p.bumped), false

@@ -9,11 +9,13 @@ import (
 	"github.com/iggykafka/gateway/core/backend"
 )
 
-// A log that has lost batches may have lost the marker of any transaction that is open before them.
-// The producer's next marker must not decide that one too. If an earlier index had applied the lost
-// marker, its outcome stands. Otherwise the transaction is in doubt: it stays open, and only a marker
-// with the next epoch can commit it. Such a marker is certainly its own, because each transaction
-// then has an epoch of its own (KIP-890). Any other marker aborts it, and fences its producer.
+// If a log loses batches, they may include the marker of a transaction that was open before them. That transaction then
+// seems to be still open, and the marker of the producer's next transaction would decide both. This file prevents that.
+//
+// If an earlier index had applied the lost marker, the outcome is known, and stands. Otherwise the transaction is "in
+// doubt". It stays open, and only a marker with the next epoch can commit it. Such a marker certainly belongs to it,
+// because it comes from transaction version 2, in which each transaction has an epoch of its own (KIP-890). Any other
+// marker aborts the transaction, and fences its producer.
 
 // Outcome is what is known of a transaction whose marker may be lost.
 type Outcome string
@@ -29,7 +31,8 @@ const (
 type Loss struct {
 	// At is the first lost offset.
 	At int64 `json:"at"`
-	// Outcomes is by producer ID. Other transactions have committed if they began before Covered.
+	// Outcomes is by producer ID. A transaction without an entry has committed if it began before Covered, and is
+	// Unknown otherwise.
 	Outcomes map[int64]Outcome `json:"outcomes,omitempty"`
 	Covered  int64             `json:"covered"`
 }
@@ -37,12 +40,15 @@ type Loss struct {
 // errInDoubt makes a producer wait until the coordinator has ended its earlier transaction.
 var errInDoubt = fmt.Errorf("%w: the outcome of the producer's last transaction is not known yet", backend.ErrUnavailable)
 
-// Loss describes a loss from an offset on. The index has every aborted transaction whose marker is
-// between that offset and covered. complete is true if it has applied all lost batches.
+// Loss returns what the index knows of the transactions that were open at the offset at, from which the log has lost
+// batches. The index must have every aborted transaction whose marker is between at and covered. complete says that it
+// has applied all the lost batches, so that a transaction which it has as open really had no marker.
 func (x *Index) Loss(at, covered int64, complete bool) Loss {
 	l := Loss{At: at, Covered: covered, Outcomes: map[int64]Outcome{}}
 	for _, a := range x.aborted {
-		if a.FirstOffset < at && a.MarkerOffset >= at-1 { // one without a marker ends at the offset before
+		// A transaction that was aborted without a marker ends at the offset before the batch or the loss that ended
+		// it.
+		if a.FirstOffset < at && a.MarkerOffset >= at-1 {
 			l.Outcomes[a.ProducerID] = Aborted
 		}
 	}
@@ -102,8 +108,8 @@ func (x *Index) Resolve(m backend.Marker) backend.Marker {
 	return m
 }
 
-// abortDoubted ends a transaction in doubt at a stored commit marker that may be that of a later
-// one. Only the records after the loss are certain to be committed.
+// abortDoubted aborts a transaction in doubt, when the log has a commit marker that may belong to a later transaction.
+// Only the records after the loss are certain to be covered by that commit, so the aborted range ends before the loss.
 func (x *Index) abortDoubted(p *producer, marker int64) {
 	x.aborted = slices.Clone(x.aborted) // readers share it
 	x.end(p, false, min(marker, p.doubtBefore-1))
