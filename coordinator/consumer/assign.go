@@ -26,14 +26,15 @@ func (s *state) assignor() string {
 	return best
 }
 
-// assign computes a new target assignment if the current one is older than the group epoch. Runs of
-// the assignor are rate-limited by interval, in a large group and after a failure. If the assignor fails, the
-// previous target assignment stays.
+// assign computes a new target assignment if the current one is older than the group epoch. The assignor's next run
+// must wait for interval, or else for a second in a large group or after a failure. If the assignor fails, the previous
+// target assignment stays.
 func (s *state) assign(now time.Time, interval time.Duration) error {
 	if !s.AssignmentDue(now) || s.Epoch == s.provisionalEpoch {
 		return nil
 	}
-	s.rematches.finish(s.Members) // the last member that one waited for may have left
+	// The last member that a rematch waited for may have left.
+	s.rematches.finish(s.Members)
 	input, topics := s.assignorInput()
 	name := s.assignor()
 	if err := assignor.Run(s.env.Assignors[name], input); err != nil {
@@ -69,8 +70,8 @@ func (s *state) assign(now time.Time, interval time.Duration) error {
 	return nil
 }
 
-// withhold undoes each choice of the assignor that gives a member a topic outside its own
-// subscription, which can happen during a rematch. It reports whether there was any.
+// withhold undoes each choice of the assignor that gives a member a topic outside its own subscription, which can
+// happen during a rematch (see rematch.go). It reports whether it undid any, which makes the assignment provisional.
 func (s *state) withhold(result assignor.Group, topics []*topic) (withheld bool) {
 	if len(s.rematches.byPattern) == 0 {
 		return false

@@ -21,8 +21,14 @@
 //     assignment's epoch.
 //  3. The member gets each partition of its target as soon as it is free.
 //
-// The group records a partition's current owner in a single field, so a partition
-// never has two owners.
+// The group records a partition's current owner in a single field, so a partition never has two owners.
+//
+// # Patterns
+//
+// A member may subscribe with a regular expression, its pattern. Each member matches the pattern against the topics in
+// its own heartbeat. When one of them finds that the result has changed, the group waits for the others to match again
+// too, which is called a rematch. A target assignment that has to leave out some of the assignor's choices during a
+// rematch is provisional; see rematch.go.
 //
 // # Cost
 //

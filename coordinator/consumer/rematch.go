@@ -36,8 +36,8 @@ type rematches struct {
 	latest    uint64               // the number of the last one that was started
 }
 
-// start begins a rematch of the topics on which two matches of one pattern disagree, except those
-// that are already in question.
+// start begins a rematch of the topics on which two matches of one pattern disagree. It leaves out the topics that an
+// open rematch already covers, which are said to be in question.
 func (r *rematches) start(a, b *subscription, catalogVersion uint64) {
 	topics := slices.Concat(difference(a.matched, b.matched), difference(b.matched, a.matched))
 	topics = difference(topics, r.topics(a.pattern))
@@ -88,9 +88,9 @@ func difference(names, sorted []string) (rest []string) {
 	return rest
 }
 
-// compareMatch starts a rematch if next, which is about to become the subscription of m, shows a
-// change. m is nil for a new member. A member that is new to the pattern is compared with another
-// member, unless its result is one that the group already has.
+// compareMatch starts a rematch if next, which is about to become the subscription of m, has matched other topics than
+// before. m is nil for a new member. A member that is new to the pattern has no earlier result, so next is compared
+// with that of another member, unless some member already has exactly this subscription.
 func (s *state) compareMatch(m *member, next *subscription, catalogVersion uint64) {
 	switch {
 	case m != nil && m.subscription.pattern == next.pattern:

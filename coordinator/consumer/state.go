@@ -32,9 +32,11 @@ type state struct {
 	subscriptions map[string]*subscription // by subscription.key
 	subscribed    counts                   // how many distinct subscriptions include each topic name
 
+	// rematches has the changes in a pattern's topics that some members have yet to check; see rematch.go.
 	rematches rematches
-	// provisionalEpoch is the group epoch that follows a provisional assignment, or 0. The assignor
-	// need not run for that epoch until a rematch ends.
+	// After a provisional assignment, the group epoch is raised at once, so that the group is not reported as Stable.
+	// provisionalEpoch is that raised epoch, or 0. It keeps the assignor from running again until a rematch ends or the
+	// epoch rises for another reason.
 	provisionalEpoch int32
 
 	topics         []*topic          // sorted by name, then by ID

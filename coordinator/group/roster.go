@@ -80,7 +80,8 @@ func (g *Group) remove(m *member) {
 	g.afterRemoval()
 }
 
-// removeWhere removes the members that have timed out according to shouldRemove, and returns their number.
+// removeWhere removes the members for which shouldRemove is true, and returns their number. It is for timeouts: it
+// reports each such member that a rebalance was waiting for to OnOverdue.
 func (g *Group) removeWhere(shouldRemove func(*member) bool) int {
 	before := len(g.members)
 	g.members = slices.DeleteFunc(g.members, func(m *member) bool {

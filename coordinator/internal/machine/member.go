@@ -89,9 +89,9 @@ func (c *Core) IsReconciled(m *Member) bool {
 	return m.Epoch == c.AssignmentEpoch && m.Progress == Settled
 }
 
-// awaitedUntil returns the time until which a rebalance waits for a member, or zero if none does.
-// A member that has been told to revoke or to rejoin has its rebalance timeout for that. One that
-// has not yet sent the heartbeat that would tell it has the rest of its session.
+// awaitedUntil returns the time until which a rebalance waits for a member, or zero if no rebalance waits for it. If
+// the member has been told to revoke or to rejoin, that is the end of its rebalance timeout. If it has not sent a
+// heartbeat since the new assignment, and so has been told nothing yet, it is the end of its session.
 func (c *Core) awaitedUntil(m *Member) time.Time {
 	switch {
 	case c.Type == coordinator.TypeShare, c.State() == coordinator.Stable: // a share group revokes nothing

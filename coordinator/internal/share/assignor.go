@@ -68,6 +68,8 @@ func (p pool) split(previous [][]int) [][]int {
 	if len(p.topics) == 1 || len(previous) > p.size { // in the second case, members share every partition
 		return out
 	}
+	// Each partition now has exactly one member. Convert both assignments to owners by partition, let spread.Evenly
+	// exchange partitions between the members, and convert the result back.
 	before, after := slices.Repeat([]int{spread.Nobody}, p.size), make([]int, p.size)
 	for m, numbers := range out {
 		for _, n := range numbers {

@@ -1,8 +1,12 @@
 // Package spread splits each topic evenly among the members of a group.
 //
-// An assignor that only balances the members' totals can leave a whole topic with one member. If that
-// is the busy topic, more members do not help. So an assignor first decides how many partitions each
-// member gets, and [Evenly] then chooses which ones.
+// An assignor that only balances the members' totals can leave a whole topic with one member. If that is the busy
+// topic, more members do not help. So an assignor first decides how many partitions each member gets, and [Evenly] then
+// chooses which ones.
+//
+// Evenly starts again from the previous owners. A member whose total falls is a giver, and one whose total rises is a
+// taker. The givers first free partitions of the topics of which they have the most above an equal share. The free
+// partitions are then dealt to the takers, one of a topic at a time.
 package spread
 
 import (
@@ -56,8 +60,9 @@ type topic struct {
 type offer struct {
 	topic     *topic
 	partition int
-	// excess is how far the member is above an equal share of the topic, with this partition and
-	// its lower ones. It is the sum of the distances from floor and ceiling.
+	// excess is how far the member is above an equal share of the topic, counting this partition and its lower ones. It
+	// is the sum of the distances from floor and ceiling. If an equal share is 2.5 partitions, the member's fourth
+	// partition has an excess of (4-2) + (4-3) = 3.
 	excess int
 }
 
@@ -161,6 +166,8 @@ func (s *splitter) free(t *topic, partition int) {
 func (s *splitter) release() {
 	for _, m := range s.givers {
 		slices.SortFunc(m.offers, func(a, b offer) int { return b.excess - a.excess })
+		// The member must give up -m.lacks partitions, and tie is the excess of the last of those. Offers above it are
+		// freed now. The second loop chooses among the offers that equal it.
 		tie := m.offers[-m.lacks-1].excess
 		for _, o := range m.offers {
 			if o.excess > tie {
@@ -214,7 +221,8 @@ func (s *splitter) dealRound(t *topic, limit int) {
 			served = append(served, i)
 		}
 	}
-	// Each one moves behind all takers with the same lack, so that they stay sorted when that shrinks.
+	// The lack of each served taker shrinks by one. It first moves behind all takers with the same lack, so that the
+	// takers stay sorted.
 	for _, i := range slices.Backward(served) {
 		m := s.takers[i]
 		last := sort.Search(len(s.takers), func(j int) bool { return s.takers[j].lacks < m.lacks }) - 1

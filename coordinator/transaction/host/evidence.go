@@ -184,8 +184,8 @@ func (v *evidence) overlaps(group string, p transaction.Partition, sent sending,
 	if last == nil || last.consumer == sent.consumer || last.trusted && sent.trusted {
 		return false
 	}
-	// The other consumer's offset is still pending, or an offset committed since the restart either covers this one or
-	// was committed while this transaction was open.
+	// Two consumers overlap if an offset for the partition is still pending. They also do if an offset that was
+	// committed since the restart either covers this one, or was committed after this transaction began.
 	overlap := pending || v.sinceRestart(committed) && (sent.offset <= committed.Offset || sent.began.UnixMilli() < committed.Time)
 	if overlap {
 		last.trusted = true // otherwise a consumer that repeats an idle partition's offset would never pass

@@ -6,6 +6,14 @@ import (
 )
 
 // standbyPlacer places the standby tasks, once the active tasks have their members.
+//
+// A standby is useful only if its member can take the task over when the active task's process is lost. But active
+// tasks are always divided evenly, so each member can then take over only a few. The placer therefore limits a member's
+// burden: the number of active tasks that it would have if that process were lost, and the standbys of each task took
+// over in equal parts. A burden is multiplied by the number of standbys, to be a whole number.
+//
+// With 2 standbys per task, a member that has 3 active tasks, and standbys for 4 tasks of the lost process, would have
+// 3 + 4/2 = 5 active tasks. Its burden is 10.
 type standbyPlacer struct {
 	*assignor
 	standbys int          // how many each stateful task needs
@@ -18,8 +26,9 @@ type rules struct {
 	usable   bool // the member and its process must have the capacity to take the task over
 }
 
-// relaxed returns the rules to try next. Tags can force the members of a small zone far above a fair
-// share. The limit rises in small steps, so that they keep their standbys and still fill up evenly.
+// relaxed returns the rules to try next. It first drops the rule usable, and then raises maxTasks. Tags can force the
+// members of a small zone far above a fair share of tasks. maxTasks rises in small steps, so that those members keep
+// their standbys and still fill up evenly.
 func (r rules) relaxed() rules {
 	if r.usable {
 		return rules{maxTasks: r.maxTasks}
@@ -55,9 +64,9 @@ func (s *standbyPlacer) pass(try func(*placement)) {
 	}
 }
 
-// keepRunning leaves standbys where they run, unless a member has more of them for one process than it
-// could take over. Unlike add, it assumes that every member can take over one task. Which members really
-// can changes whenever one joins or leaves, and moving a standby means rebuilding its state.
+// keepRunning leaves standbys where they run, unless a member has more standbys for the tasks of one process than it
+// could take over. Unlike add, it assumes that every member can take over at least one task. Which members really can
+// changes whenever a member joins or leaves, and moving a standby means rebuilding its state.
 func (s *standbyPlacer) keepRunning(maxTasks int) {
 	s.pass(func(t *placement) {
 		if len(t.standbys) == 0 {
@@ -117,11 +126,8 @@ func (s *standbyPlacer) placeAnywhere(r rules) {
 	})
 }
 
-// add gives a standby of t to one of the candidates, and returns it, or nil if the tags and the rules
-// allow none. It chooses the one with the lowest burden, and among those the least loaded.
-//
-// A member's burden is the number of active tasks that it would have if t's process were lost, and the
-// standbys of each task took over in equal parts. It is multiplied by s.standbys, to be a whole number.
+// add gives a standby of t to one of the candidates, and returns that member, or nil if the tags and the rules allow
+// none. It chooses the candidate with the lowest burden for the loss of t's process, and among those the least loaded.
 func (s *standbyPlacer) add(t *placement, candidates []*member, r rules) *member {
 	if len(candidates) == 0 {
 		return nil

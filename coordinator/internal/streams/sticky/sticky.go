@@ -84,8 +84,8 @@ type placement struct {
 	copies   []*process // the processes that have been given a copy, the active one first
 }
 
-// byReadiness lists the ways to find members that have a task's state. The earlier the way, the
-// sooner its members can run the task.
+// byReadiness lists the ways to find members that have a task's state, beginning with the members that could run the
+// task soonest.
 var byReadiness = []func(*placement) []*member{
 	func(t *placement) []*member { return t.standbys },
 	(*placement).previousMember,
