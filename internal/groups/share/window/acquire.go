@@ -133,7 +133,7 @@ func (a *acquisition) throttle(s status) {
 	limit := a.claim.DeliveryLimit
 	threshold := max(2, limit-limit/2)
 	switch {
-	case s.deliveries < threshold || s.pause.members != "": // a withheld record has harmed no consumer
+	case s.deliveries < threshold || len(s.pause.withheld.members) > 0: // a withheld record has harmed no consumer
 		return
 	case s.deliveries >= limit-1 && len(a.claim.Acquired) > 0:
 		a.quota = 0

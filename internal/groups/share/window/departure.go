@@ -40,16 +40,16 @@ func (w *Window) handOn(cfg Config, d Departure, s *span) {
 	if s.state != available {
 		return
 	}
-	s.pause.departure = d.Number
+	s.pause.departed.number = d.Number
 	if 2*int(s.deliveries) >= int(cfg.DeliveryLimit) {
-		s.pause.until = d.Now.Add(departurePause)
+		s.pause.departed.until = d.Now.Add(departurePause)
 	}
 }
 
 // AwaitsLaterFetch reports whether records are kept from a claim because its fetch began before a departure.
 func (w *Window) AwaitsLaterFetch(c *Claim) bool {
 	for i := range w.spans {
-		if s := &w.spans[i]; s.state == available && s.pause.departure > c.Departures {
+		if s := &w.spans[i]; s.state == available && s.pause.departed.postdates(c) {
 			return true
 		}
 	}

@@ -1,40 +1,59 @@
 package window
 
 import (
-	"encoding/hex"
-	"strings"
+	"slices"
 	"time"
 )
 
 // withheldPause is how long a withheld record is left to the other members.
 const withheldPause = time.Second
 
-// pause keeps a span from the members that it was withheld from, so that they do not use up its
-// deliveries before another member polls, or from members that may be closing (departure.go). The zero
-// value keeps it from nobody.
+// pause keeps an available span from some members for a while, so that they do not use up its deliveries.
+// At most one of its fields is set, and the zero value keeps the span from nobody. A pause is not stored.
 type pause struct {
-	// members is a set of tokens. It is a string so that statuses are comparable. The delivery
-	// limit bounds its size.
-	members string
-	// departure is the number of the departure that has released the span, or 0. If it is set, the pause
-	// applies to all members.
-	departure uint64
-	until     time.Time
+	withheld withholding
+	departed departureHold
 }
 
-func token(member string) string { return "<" + hex.EncodeToString([]byte(member)) + ">" }
+func (p *pause) excludes(c *Claim) bool { return p.withheld.excludes(c) || p.departed.excludes(c) }
 
-func (p pause) excludes(c *Claim) bool {
-	if p.departure > 0 {
-		return p.departure > c.Departures || c.Now.Before(p.until)
+func (p *pause) equal(other *pause) bool {
+	return p.departed == other.departed && p.withheld.until == other.withheld.until &&
+		slices.Equal(p.withheld.members, other.withheld.members)
+}
+
+// withholding keeps a span from the members that it was withheld from. Otherwise such a member would acquire
+// it again and again, and it would reach the delivery limit before a member that may see it polls.
+type withholding struct {
+	// members is never modified, because the parts of a split span share it. The delivery limit bounds its length.
+	members []string
+	until   time.Time
+}
+
+func (w withholding) excludes(c *Claim) bool {
+	return c.Now.Before(w.until) && slices.Contains(w.members, c.Member)
+}
+
+// with adds a member, and starts the time again for all members. If the time had run out, the earlier members
+// are forgotten.
+func (w withholding) with(member string, now time.Time) withholding {
+	var members []string
+	if now.Before(w.until) {
+		members = slices.Clip(w.members) // so that append copies it
 	}
-	return c.Now.Before(p.until) && strings.Contains(p.members, token(c.Member))
+	return withholding{members: append(members, member), until: now.Add(withheldPause)}
 }
 
-// with adds a member and starts the pause again. A pause that has ended forgets its members.
-func (p pause) with(member string, now time.Time) pause {
-	if !now.Before(p.until) {
-		p.members = ""
-	}
-	return pause{members: p.members + token(member), until: now.Add(withheldPause)}
+// departureHold keeps a span that a departure has released from members that may be closing too; see
+// departure.go.
+type departureHold struct {
+	// number is that of the departure. A fetch that began before the departure cannot acquire the span.
+	number uint64
+	// until is the time before which no fetch can acquire the span, or zero.
+	until time.Time
 }
+
+func (h departureHold) excludes(c *Claim) bool { return h.postdates(c) || c.Now.Before(h.until) }
+
+// postdates reports whether the departure came after the claim's fetch began.
+func (h departureHold) postdates(c *Claim) bool { return h.number > c.Departures }

@@ -140,10 +140,10 @@ func (w *Window) unlockIf(matches func(*span) bool, unlock func(*span)) (release
 // Withhold releases records that a member has acquired but may not see. The delivery counts.
 func (w *Window) Withhold(cfg Config, member string, now time.Time, ranges []Delivered) {
 	w.takeBack(member, ranges, func(s *span) {
-		earlier := s.pause
+		earlier := s.pause.withheld
 		w.release(cfg, s)
 		if s.state == available {
-			s.pause = earlier.with(member, now)
+			s.pause.withheld = earlier.with(member, now)
 		}
 	})
 }

@@ -55,6 +55,11 @@ type status struct {
 	pause  pause
 }
 
+func (s *status) equal(other *status) bool {
+	return s.state == other.state && s.deliveries == other.deliveries &&
+		s.member == other.member && s.until == other.until && s.pause.equal(&other.pause)
+}
+
 type span struct {
 	Range
 	status
@@ -154,13 +159,13 @@ func (w *Window) normalize() {
 		switch last := len(kept) - 1; {
 		case last < 0 && s.state == done:
 			w.start = s.Last + 1
-		case last >= 0 && kept[last].status == s.status:
+		case last >= 0 && kept[last].status.equal(&s.status):
 			kept[last].Last = s.Last
 		default:
 			kept = append(kept, s)
 		}
 	}
-	if last := len(kept) - 1; last >= 0 && kept[last].status == (status{}) {
+	if last := len(kept) - 1; last >= 0 && kept[last].status.equal(&status{}) {
 		kept = kept[:last]
 	}
 	clear(w.spans[len(kept):])

@@ -18,7 +18,7 @@ func (w *Window) String() string {
 	text := fmt.Sprint("start ", w.start)
 	for _, s := range w.spans {
 		name := [...]string{"available", "done", "rejected", "exhausted", "acquired"}[s.state]
-		if s.state == available && s.pause.members != "" {
+		if s.state == available && len(s.pause.withheld.members) > 0 {
 			name = "withheld"
 		}
 		text += strings.TrimRight(fmt.Sprintf("\n%d-%d %s x%d %s", s.First, s.Last, name, s.deliveries, s.member), " ")
