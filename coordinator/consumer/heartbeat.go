@@ -128,7 +128,8 @@ func (s *state) heartbeat(now time.Time, h Heartbeat) Response {
 	// Send the assignment even if it is unchanged when the member may have missed a response. That
 	// is the case if its epoch is old, or if it has sent its rebalance timeout, owned partitions
 	// and subscription together, as clients do after an error.
-	sendAssignment := r.Epoch != m.Epoch || r.RebalanceTimeout >= 0 && r.Owned != nil && (r.Topics != nil || r.Pattern != nil)
+	sentAllFields := r.RebalanceTimeout >= 0 && r.Owned != nil && (r.Topics != nil || r.Pattern != nil)
+	sendAssignment := r.Epoch != m.Epoch || sentAllFields
 	if !s.IsReconciled(&m.Member) || memberChange != "" {
 		before := m.Epoch
 		// reconcile moves the member towards its target, and reports whether its assignment
@@ -192,7 +193,8 @@ func (s *state) profileOf(m *member, h Heartbeat) (p profile, matched bool) {
 	if r.Topics != nil {
 		names = r.Topics
 	}
-	if matched = pattern != "" && pattern == h.Pattern && r.Catalog != nil; matched {
+	matched = pattern != "" && pattern == h.Pattern && r.Catalog != nil
+	if matched {
 		matches = h.Matched
 	} else if current != nil && pattern == current.pattern {
 		matches = current.matched

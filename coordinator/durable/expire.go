@@ -54,9 +54,8 @@ func (c *Coordinator) expireGroup(id string, hasShareOffsets func(id string) boo
 	now := c.clock.Now()
 	var plan expiry
 	c.host.InspectGroup(id, func(g host.Summary) { plan = c.expiryOf(g, now) })
-	// Skip the group if none of its offsets can expire, or if it is an empty share group that must
-	// still be kept.
-	if !plan.scan || plan.share && now.Sub(plan.emptySince) < c.cfg.OffsetsRetention && hasShareOffsets(id) {
+	keepShareGroup := plan.share && now.Sub(plan.emptySince) < c.cfg.OffsetsRetention && hasShareOffsets(id)
+	if !plan.scan || keepShareGroup {
 		return nil
 	}
 	// ExpireOffsets deletes the expired offsets, and returns how many the group has left.

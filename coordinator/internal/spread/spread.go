@@ -179,7 +179,8 @@ func (s *splitter) release() {
 	}
 	for _, m := range s.givers {
 		slices.SortFunc(m.offers, func(a, b offer) int { return b.topic.demand - a.topic.demand })
-		for _, o := range m.offers[:-m.lacks] {
+		surplus := -m.lacks
+		for _, o := range m.offers[:surplus] {
 			s.free(o.topic, o.partition)
 		}
 	}

@@ -147,9 +147,11 @@ func (c inputCheck) run(ctx context.Context, committed map[transaction.Partition
 		}
 		switch {
 		case conflict != nil, sent.trusted, !c.evidence.hadInput(ctx, group, o.Partition, sent):
+			// The request is refused already, or this offset is not for old input.
 		case !c.late:
 			conflict = errOldInput
 		case pending[o.Partition], c.evidence.sinceRestart(committed[o.Partition]):
+			// Long after the restart, old input is refused only if the partition has had an offset since.
 			conflict = errTwoConsumers
 		}
 	}

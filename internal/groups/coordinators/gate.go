@@ -52,12 +52,14 @@ type gated struct {
 }
 
 func (g *gated) Handle(ctx context.Context, call handler.Call, req kmsg.Request) (kmsg.Response, error) {
-	idempotent, _ := req.(*kmsg.InitProducerIDRequest) // without a transactional ID, it needs no coordinator
-	if idempotent != nil && idempotent.TransactionalID == nil || g.promoted.Load() && g.await(ctx, call) {
+	initProducer, _ := req.(*kmsg.InitProducerIDRequest)
+	needsNoCoordinator := initProducer != nil && initProducer.TransactionalID == nil
+	if needsNoCoordinator || g.promoted.Load() && g.await(ctx, call) {
 		return g.Handler.Handle(ctx, call, req)
 	}
 	code := kerr.NotCoordinator.Code
-	switch m := g.roles.Membership(); req.(type) {
+	m := g.roles.Membership()
+	switch req.(type) {
 	case *kmsg.ListGroupsRequest, *kmsg.ListTransactionsRequest:
 		// Clients merge the lists of all brokers. So this gateway may return an empty list without an error, but only
 		// if another gateway is the controller and returns the whole list.

@@ -174,7 +174,8 @@ func (v *View) ofTopic(ctx context.Context, id uuid.UUID) candidates {
 					own = append(own, v.tombstone(e))
 				}
 			}
-			if total += len(own); err != nil || total > maxTopicTombstones {
+			total += len(own)
+			if err != nil || total > maxTopicTombstones {
 				return nil, false
 			}
 			if own != nil {
@@ -195,7 +196,9 @@ func (v *View) trackRemovals(ctx context.Context, list candidates) (finish func(
 	}
 	return func() {
 		// If the list is incomplete, or a new session has begun during the operation, the log cannot know what is gone.
-		if current := v.log.following(); !ok || current != session && current != 0 {
+		current := v.log.following()
+		newSession := current != session && current != 0
+		if !ok || newSession {
 			v.log.reset()
 			return
 		}

@@ -94,7 +94,8 @@ func (l *log) open() state {
 		l.session.Store(l.sessions)
 		l.segments = []*segment{newSegment(0)}
 	}
-	s := state{generation: l.generation, snapshot: l.snapshot, needsIndex: !l.counted || l.snapshot == nil && l.keyBound > l.recountAt}
+	gapsTooLarge := l.snapshot == nil && l.keyBound > l.recountAt
+	s := state{generation: l.generation, snapshot: l.snapshot, needsIndex: !l.counted || gapsTooLarge}
 	s.Start, s.End = l.start, l.start
 	for _, g := range l.segments {
 		s.segments = append(s.segments, segmentState{s.End + g.gap, g.batches})

@@ -70,10 +70,11 @@ func (c *cluster) positions(ctx context.Context, group string, ids []backend.Par
 	}
 	positions := make([]Position, len(ids))
 	for i, id := range ids {
-		var begun bool
-		if positions[i], begun = found[id]; !begun {
-			positions[i] = NoPosition(err)
+		position, begun := found[id]
+		if !begun {
+			position = NoPosition(err)
 		}
+		positions[i] = position
 	}
 	return positions
 }

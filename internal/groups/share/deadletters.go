@@ -78,7 +78,8 @@ func (d *deadLetters) work(ctx context.Context, p *partition) {
 	slow := time.AfterFunc(slowLetterWrite, release)
 	progressed := ctx.Err() == nil && d.move(ctx, p)
 	slow.Stop()
-	if release(); !progressed {
+	release()
+	if !progressed {
 		_ = backoff.Sleep(ctx, retryPause)
 	}
 	d.mu.Lock()

@@ -166,8 +166,13 @@ func (f *fetch) attempt(ctx context.Context, last bool) (finished bool, err erro
 	if stopping(f.drain) {
 		return true, nil
 	}
-	if f.borrowed || !last && f.req.MinBytes > 1 && !f.hasMinBytes(ctx) && !f.outdated {
-		return f.borrowed && last, nil
+	if f.borrowed { // an earlier attempt has taken memory, so run responds after one more sleep at most
+		return last, nil
+	}
+	// hasMinBytes may set f.outdated, so it comes first.
+	awaitsBytes := !last && f.req.MinBytes > 1 && !f.hasMinBytes(ctx) && !f.outdated
+	if awaitsBytes {
+		return false, nil
 	}
 	todo := make([]visit, len(f.partitions))
 	for i := range todo {
@@ -189,7 +194,8 @@ func (f *fetch) attempt(ctx context.Context, last bool) (finished bool, err erro
 		}
 	}
 	live := slices.ContainsFunc(f.partitions, func(p *partition) bool { return p != nil })
-	return last || f.progressed || f.outdated || !live && len(f.partitions) > 0, nil
+	allFailed := !live && len(f.partitions) > 0
+	return last || f.progressed || f.outdated || allFailed, nil
 }
 
 // finishVisit reads a partition while no other read is in flight, so it can wait for memory.
@@ -231,7 +237,10 @@ func (f *fetch) hasMinBytes(ctx context.Context) bool {
 		}
 		if offset, ok := f.next(p, f.claim()); ok {
 			n, bounds, err := f.service.log.Available(ctx, p.Partition, offset, max(missing, 1))
-			if missing -= n; missing <= 0 || err != nil && (offset <= bounds.End || !errors.Is(err, backend.ErrOffsetOutOfRange)) {
+			missing -= n
+			beyondEnd := errors.Is(err, backend.ErrOffsetOutOfRange) && offset > bounds.End
+			failed := err != nil && !beyondEnd
+			if missing <= 0 || failed {
 				return true
 			}
 		}

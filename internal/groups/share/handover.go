@@ -90,7 +90,8 @@ func (h *handover) release(ctx context.Context, ids []backend.Partition) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	var err error
-	if h.drop(ids, func() { err = h.saver.settle(ctx) }); err != nil {
+	h.drop(ids, func() { err = h.saver.settle(ctx) })
+	if err != nil {
 		_ = h.saver.settle(ctx) // a retry may have begun before the drop
 	}
 }

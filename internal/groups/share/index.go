@@ -86,10 +86,19 @@ func (i *indexer) current(ctx context.Context) (*index, error) { return i.get(ct
 // recent is current, except that a large index may be indexMaxAge old.
 func (i *indexer) recent(ctx context.Context) (*index, error) { return i.get(ctx, indexMaxAge) }
 
+// canReuse reports whether the last index is up to date, or is large and younger than maxAge. The caller holds i.mu.
+func (i *indexer) canReuse(maxAge time.Duration) bool {
+	if i.last == nil {
+		return false
+	}
+	large := len(i.last.sizes) >= largeIndex
+	return !i.outdated.Load() || large && time.Since(i.built) < maxAge
+}
+
 func (i *indexer) get(ctx context.Context, maxAge time.Duration) (*index, error) {
 	i.mu.Lock()
 	defer i.mu.Unlock()
-	if i.last != nil && (!i.outdated.Load() || len(i.last.sizes) >= largeIndex && time.Since(i.built) < maxAge) {
+	if i.canReuse(maxAge) {
 		return i.last, nil
 	}
 	i.outdated.Store(false)

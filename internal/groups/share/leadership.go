@@ -70,7 +70,8 @@ func (l *leadership) whileStorable(id backend.Partition, use func()) (storable b
 	if l.gateways != nil {
 		t, held := l.held[id]
 		leader := l.gateways.Leader(id)
-		if !held || t.epoch != leader.Epoch || leader.ID != backend.NoGateway && leader.ID != l.gateways.Membership().Self {
+		ledByOther := leader.ID != backend.NoGateway && leader.ID != l.gateways.Membership().Self
+		if !held || t.epoch != leader.Epoch || ledByOther {
 			return false
 		}
 	}

@@ -97,7 +97,8 @@ func (s *saver) loaded(k key, value []byte) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.total.Add(-int64(s.sizes[k]))
-	if delete(s.sizes, k); value != nil {
+	delete(s.sizes, k)
+	if value != nil {
 		s.sizes[k] = storedSize(k, len(value))
 		s.total.Add(int64(s.sizes[k]))
 	}
@@ -162,7 +163,8 @@ func (s *saver) run(ctx context.Context) {
 
 		err := s.write(ctx, keys, failed)
 		commit.finish(err)
-		if failed = err != nil && !errors.Is(err, errMoved); failed {
+		failed = err != nil && !errors.Is(err, errMoved)
+		if failed {
 			s.retry(ctx, keys, err)
 		}
 	}
@@ -192,7 +194,8 @@ func (s *saver) write(ctx context.Context, keys map[key]struct{}, afterFailure b
 				moved = errMoved
 				continue
 			}
-			if s.loaded(k, value); !yield(k, value) {
+			s.loaded(k, value)
+			if !yield(k, value) {
 				return
 			}
 		}
@@ -205,7 +208,8 @@ func writeEntries(ctx context.Context, store backend.Entries, values iter.Seq2[k
 	changes, size := map[string][]byte{}, 0
 	for k, value := range values {
 		name := k.name()
-		if size += len(name) + len(value); size > backend.MaxEntries {
+		size += len(name) + len(value)
+		if size > backend.MaxEntries {
 			if err := store.ChangeEntries(ctx, format.KindSharePartition, changes); err != nil {
 				return err
 			}

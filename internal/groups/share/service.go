@@ -254,7 +254,8 @@ func deletedTopics(ctx context.Context, topics backend.Topics) func(uuid.UUID) b
 	return func(id uuid.UUID) bool {
 		if _, ok := known[id]; !ok {
 			_, err := topics.TopicByID(ctx, id)
-			if known[id] = errors.Is(err, backend.ErrUnknownTopic); known[id] && keeper != nil {
+			known[id] = errors.Is(err, backend.ErrUnknownTopic)
+			if known[id] && keeper != nil {
 				kept, err := keeper.KeepsTopic(ctx, id)
 				known[id] = !kept && err == nil
 			}
