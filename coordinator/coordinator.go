@@ -133,8 +133,8 @@ type HeartbeatRequest struct {
 	MemberID   string
 	InstanceID *string
 	Generation int32 // in a consumer group, the member epoch
-	// Commit describes the offsets that are being committed, and may be nil. Only CheckCommit
-	// reads it, and only for a consumer group.
+	// Commit describes the offsets that are being committed, and may be nil. Only CheckCommit reads it. Consumer and
+	// streams groups need it to check a commit with an older member epoch.
 	Commit *Commit
 }
 

@@ -48,9 +48,10 @@
 // method (see coordinatortest/example_test.go). Provide it instead of gateway.Coordinator() in the gateway's
 // module list, or pass it to gatewaytest.Coordinator in a test.
 //
-// To select it by name, provide a Candidate as memory/module.go does. Its constructor runs only if it is
-// selected. To persist state, depend on a coordinator.Ledger, and list gateway.Ledger() if you leave out
-// gateway.Coordinator(). A built-in one also goes into plugins.go and the comment on Config.Coordinator.
+// To let groups.coordinator select your coordinator by name, provide a Candidate as memory/module.go does. Its
+// constructor runs only if it is selected. To persist state, depend on a coordinator.Ledger, and list gateway.Ledger()
+// if you leave out gateway.Coordinator(). A new built-in coordinator must also be added to plugins.go and to the
+// comment on Config.Coordinator.
 //
 // Every coordinator must pass coordinatortest.Conform. Its Traits declare where it differs from memory, and
 // coordinator.GroupSettings can supply each group's session timeout and heartbeat interval.
@@ -64,25 +65,21 @@
 //
 // Both built-in coordinators differ from Kafka 4.4 in these cases. Their own packages list further ones.
 //
-//   - A member rejoins with different protocols. Here: They are checked against the other members only, so it
-//     can switch to any that they support. In Kafka: They are also checked against its own previous protocols.
-//   - The protocol vote is tied. Here: The leader's preference wins. In Kafka: Any tied protocol wins.
-//   - The leader is gone. Here: The member with the smallest ID becomes leader. In Kafka: Any member becomes
-//     leader.
-//   - Several requests wait for the same member. Here: All get a response. In Kafka: Only the last gets a
-//     response.
-//   - A pending member ID leaves. Here: No rebalance. In Kafka: Rebalance.
-//   - A pending member ID joins with an instance ID. Here: Treated as an unknown member. In Kafka:
+//   - If a member rejoins with different protocols, they are checked against the other members only, so it can switch
+//     to any protocol that those support. Kafka also checks them against the member's own previous protocols.
+//   - If the vote on the protocol is tied, the leader's preference wins. In Kafka, any of the tied protocols wins.
+//   - If the leader is gone, the member with the smallest ID becomes leader. In Kafka, any member does.
+//   - If several requests of one member are waiting, all get a response. In Kafka, only the last one does.
+//   - If a pending member ID leaves, there is no rebalance. Kafka starts one.
+//   - A pending member ID that joins with an instance ID is treated as an unknown member. Kafka returns
 //     UNKNOWN_SERVER_ERROR.
-//   - A group is described between the start of a generation and the leader's SyncGroup. Here: Assignments are
-//     empty. In Kafka: The previous assignments are shown.
-//   - A classic static member replaces the last member with the consumer protocol. Here: The group becomes
-//     classic and rebalances. In Kafka: It becomes classic without a rebalance.
-//   - An expelled classic member rejoins a consumer group and reports owned partitions. Here:
-//     UNKNOWN_MEMBER_ID, so it gives them up at once. In Kafka: Accepted; it keeps them until its next
-//     SyncGroup succeeds.
-//   - A group with a pending member ID is deleted. Here: Rejected until the ID is used or expires. In Kafka:
-//     Allowed.
+//   - Between the start of a generation and the leader's SyncGroup, a group is described with empty assignments. Kafka
+//     shows the previous ones.
+//   - If a classic static member replaces the last member with the consumer protocol, the group becomes classic and
+//     rebalances. In Kafka, it becomes classic without a rebalance.
+//   - If a removed classic member rejoins a consumer group and reports owned partitions, it gets UNKNOWN_MEMBER_ID, and
+//     so gives them up at once. Kafka accepts the member, which keeps them until its next SyncGroup succeeds.
+//   - A group with a pending member ID cannot be deleted until that ID is used or expires. Kafka allows it.
 //
 // A pending member ID is one that was returned with MEMBER_ID_REQUIRED and has not yet been used to join
 // (KIP-394). The README of handlers/consumergroupheartbeat lists the differences in the consumer protocol.

@@ -34,22 +34,22 @@
 //
 // # Stale offsets
 //
-// Unless the group coordinator implements coordinator.Persistent, these rules apply to a transaction after a
-// restart:
+// If a restart loses the groups, two consumers may process the same records, and only one of their transactions may
+// commit (restart.go has an example). So unless the group coordinator implements coordinator.Persistent, these rules
+// apply after a restart:
 //
-//   - Was open at the restart, and only commits: It commits, with the offsets that it sent before. Consumers
-//     that require stable offsets wait for it.
-//   - Was open at the restart, and sends offsets: Refused, whichever consumer it names, or none.
-//   - Names a consumer with its member ID and generation or epoch from before the restart: Refused by the
-//     membership check, even after that consumer has rejoined.
-//   - Has a producer from before the restart, and sends an offset for a partition in which the group had
-//     uncommitted records then: Refused until its consumer has aborted once, with any producer. Later than
-//     transactions.max_timeout after the restart, refused only if another client has committed or sent an
-//     offset for the partition since. Records also count if they arrived, or the transaction began, before
-//     a consumer of the group was told that it has lost its membership.
-//   - Sends an offset for a partition without such records: Refused only if another consumer has evidently
-//     processed the same new records, and one of the two may not have noticed the restart.
-//   - Sends an offset for a partition whose offset has been pending since before the restart: Refused.
+//   - A transaction that was open at the restart may still commit, with the offsets that it sent before. Consumers that
+//     require stable offsets wait for it. Any further offsets of it are refused, whichever consumer they name, or none.
+//   - The membership check refuses offsets that name a consumer with its member ID and generation or epoch from before
+//     the restart, even after that consumer has rejoined.
+//   - If the producer is older than the restart, and the group had uncommitted records in a partition at the restart,
+//     an offset for that partition is refused until the consumer has aborted once, with any producer. Once
+//     transactions.max_timeout has passed since the restart, it is refused only if another client has committed or sent
+//     an offset for the partition since. Records also count if they arrived, or the transaction began, before a
+//     consumer of the group was told that it has lost its membership.
+//   - An offset for a partition without such records is refused only if another consumer has evidently processed the
+//     same new records, and one of the two may not have noticed the restart.
+//   - An offset is refused if the partition has an offset that has been pending since before the restart.
 //
 // The error is UNKNOWN_MEMBER_ID, or that of the membership check. Clients that send TxnOffsetCommit before
 // version 3, such as kafka-python 2.2, get GROUP_AUTHORIZATION_FAILED, because any other error is fatal to

@@ -21,10 +21,10 @@
 //
 // # Records
 //
-//   - A commit: OffsetCommitKey version 1 and OffsetCommitValue version 3.
-//   - A commit in a transaction: The same, when the transaction commits. Aborted offsets never appear.
-//   - An offset is deleted or expires, or its group or topic is deleted: A tombstone.
-//   - A group loses its last offset in one of these ways: Also a tombstone with GroupMetadataKey version 2.
+//   - A commit is a record with OffsetCommitKey version 1 and OffsetCommitValue version 3.
+//   - A commit in a transaction appears when the transaction commits. Aborted offsets never appear.
+//   - An offset gets a tombstone if it is deleted or expires, or if its group or topic is deleted.
+//   - A group that loses its last offset in one of these ways also gets a tombstone, with GroupMetadataKey version 2.
 //
 // The topic is listed once an offset has been committed or a client has asked for it by name. The console and
 // the topic metrics leave it out. Writes, deletions and config changes fail with INVALID_TOPIC_EXCEPTION.
@@ -35,13 +35,11 @@
 //
 // # Limits
 //
-//   - Buffer of recent changes: 16 MiB. Beyond that: A reader that falls further behind gets the current
+//   - The buffer of recent changes holds 16 MiB. A reader that falls further behind gets the current commits again.
+//   - After 5 minutes without a reader, the gateway frees the buffer and stops following commits until the next read.
+//   - A deleted topic gets at most 50,000 tombstones. If it needs more, it gets none, and every reader gets the current
 //     commits again.
-//   - Time without a reader: 5 minutes. Beyond that: The gateway frees the buffer and stops following commits
-//     until the next read.
-//   - Tombstones for one deleted topic: 50,000. Beyond that: There are none, and every reader gets the current
-//     commits again.
-//   - Groups with a committed position in this topic: 256. Beyond that: The oldest commit is dropped.
+//   - At most 256 groups have a committed position in this topic. Beyond that, the oldest commit is dropped.
 //
 // # Reserved names
 //
