@@ -46,7 +46,8 @@ func (r *Registry) checkTopic(ctx context.Context, from Origin, topic string, id
 	member, err := r.members.get(ctx, from, id)
 	// A match in another schema context does not count. The record is decoded in the registry's own context, where the
 	// same ID names another schema.
-	if errors.Is(err, errNotInSubject) || errors.Is(err, errNoSuchSchema) || err == nil && member.listing.context != "" {
+	inOtherContext := err == nil && member.listing.context != ""
+	if inOtherContext || errors.Is(err, errNotInSubject) || errors.Is(err, errNoSuchSchema) {
 		return ErrOtherTopic
 	}
 	return err

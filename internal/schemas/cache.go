@@ -175,11 +175,13 @@ func (c *cache) finish(from Origin, id schemaID, e *entry, loaded compiled, err 
 	if err != nil {
 		c.limitedUntil.Add(from.Producer, time.Now().Add(retryAfter))
 	}
+	producedUnknown := errors.Is(err, errNoSuchSchema) && from.Topic != ""
+	subjectUnconfirmed := err != nil && id.subjects != ""
 	switch {
 	case isOutage:
 		e.retryAt = time.Now().Add(retryAfter)
 		c.outages.Add(from.Producer, knownOutage{failure, e.retryAt})
-	case errors.Is(err, errNoSuchSchema) && from.Topic != "", err != nil && id.subjects != "":
+	case producedUnknown, subjectUnconfirmed:
 		e.retryAt = time.Now().Add(recheckAfter)
 	case err != nil:
 		e.retryAt = time.Now().Add(retryAfter)

@@ -184,7 +184,8 @@ func (c *copier) place(ctx context.Context, v Version) (Version, error) {
 		return v, err
 	}
 	other, taken := present.version(v.Version)
-	if taken && other.ID == v.ID || !taken && !c.diverged(ctx, v) {
+	keepsNumber := taken && other.ID == v.ID || !taken && !c.diverged(ctx, v)
+	if keepsNumber {
 		return v, nil
 	}
 	// The target may have the ID under another number already, for example from an earlier copy.

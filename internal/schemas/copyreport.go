@@ -89,7 +89,13 @@ func (c *copier) compareVersions(ctx context.Context, subject string, after subj
 			c.reportDisplaced(ctx, v, got)
 		}
 	}
-	if own := len(slices.DeleteFunc(slices.Clone(after.versions), func(v Version) bool { return v.Deleted || copied[v.Version] })); own > 0 {
+	own := 0
+	for _, v := range after.versions {
+		if !v.Deleted && !copied[v.Version] {
+			own++
+		}
+	}
+	if own > 0 {
 		c.report.note(subject, 0, "the target has %s of its own", english.Plural(own, "version", ""))
 	}
 }

@@ -59,9 +59,12 @@ func (a attempt) isFinal() bool {
 func (f *failover) RoundTrip(req *http.Request) (*http.Response, error) {
 	ctx, cancel := context.WithCancel(req.Context())
 	defer cancel()
-	results, first := make(chan attempt, len(f.urls)), int(f.preferred.Load())
+	results := make(chan attempt, len(f.urls))
+	first := int(f.preferred.Load())
+	mayHedge := req.Method == http.MethodGet || req.Method == http.MethodPost
+	var started, failed int
 	var fallback *http.Response
-	for started, failed := 0, 0; ; {
+	for {
 		var hedge <-chan time.Time
 		if started < len(f.urls) {
 			server := (first + started) % len(f.urls)
@@ -70,28 +73,31 @@ func (f *failover) RoundTrip(req *http.Request) (*http.Response, error) {
 				results <- attempt{server, resp, body, err}
 			}()
 			started++
-			if req.Method == http.MethodGet || req.Method == http.MethodPost {
+			if mayHedge {
 				hedge = time.After(hedgeAfter)
 			}
 		}
+		var a attempt
 		select {
 		case <-hedge:
-		case a := <-results:
-			if a.err == nil && !isTransient(a.resp.StatusCode) {
-				if a.isFinal() {
-					f.preferred.Store(int64(a.server))
-					return a.resp, nil
-				}
-				fallback = a.resp
-			}
-			switch failed++; {
-			case failed < len(f.urls):
-			case fallback != nil:
-				return fallback, nil
-			default:
-				return a.resp, a.err
-			}
+			continue
+		case a = <-results:
 		}
+		if a.err == nil && !isTransient(a.resp.StatusCode) {
+			if a.isFinal() {
+				f.preferred.Store(int64(a.server))
+				return a.resp, nil
+			}
+			fallback = a.resp
+		}
+		failed++
+		if failed < len(f.urls) {
+			continue
+		}
+		if fallback != nil {
+			return fallback, nil
+		}
+		return a.resp, a.err
 	}
 }
 
@@ -102,7 +108,9 @@ func (f *failover) send(req *http.Request, base *url.URL) (resp *http.Response, 
 	if target, err = url.Parse(target.String() + "?" + req.URL.RawQuery); err != nil {
 		return nil, nil, err
 	}
-	req.URL, req.Host, target.ForceQuery = target, "", false
+	target.ForceQuery = false
+	req.URL = target
+	req.Host = ""
 	if req.GetBody != nil {
 		if req.Body, err = req.GetBody(); err != nil {
 			return nil, nil, err

@@ -73,7 +73,8 @@ type Version struct {
 func (v Version) Lines() []string {
 	const maxIndented = 256 << 10 // the indentation grows with the product of size and depth
 	var indented bytes.Buffer
-	if v.Type == sr.TypeProtobuf || len(v.Text) > maxIndented || syntax.CheckNesting(v.Text) != nil || json.Indent(&indented, []byte(v.Text), "", "  ") != nil {
+	mayIndent := v.Type != sr.TypeProtobuf && len(v.Text) <= maxIndented && syntax.CheckNesting(v.Text) == nil
+	if !mayIndent || json.Indent(&indented, []byte(v.Text), "", "  ") != nil {
 		indented.WriteString(v.Text)
 	}
 	return strings.Split(strings.TrimSpace(strings.NewReplacer("\r\n", "\n", "\r", "\n", "\t", "  ").Replace(indented.String())), "\n")

@@ -151,7 +151,9 @@ func (r *Registry) checkGUID(ctx context.Context, guid string, subjects []string
 // config, or if the gateway may not read configs.
 func (r *Registry) alias(ctx context.Context, subject string) (string, error) {
 	config := r.client.Compatibility(ctx, subject)[0]
-	if status := statusOf(config.Err); config.Err == nil || status != 0 && !isTransient(status) {
+	status := statusOf(config.Err)
+	refused := status != 0 && !isTransient(status)
+	if config.Err == nil || refused {
 		return config.Alias, nil
 	}
 	return "", explain(config.Err)

@@ -182,7 +182,8 @@ func (x *idIndex) addID(schema map[string]any, scope idScope) idScope {
 		}
 		scope.base = id
 		scope.embedded = scope.nested
-		if applied, err := scope.applied.Parse(text); err == nil && (!scope.refHidesID || schema["$ref"] == nil) {
+		hidden := scope.refHidesID && schema["$ref"] != nil
+		if applied, err := scope.applied.Parse(text); err == nil && !hidden {
 			scope.applied = applied
 		}
 	}

@@ -21,6 +21,9 @@ var javaToken = regexp.MustCompile(`(?s)\\Q.*?(?:\\E|$)|\\[pPNb]\{[^{}]*\}|\\.|\
 // knows the first four names too, although it extends three of them to all of Unicode.
 var posixClasses = strings.Fields("ASCII Alpha Lower Upper Alnum Blank Cntrl Digit Graph Print Punct Space XDigit")
 
+// ecmaPosixClasses is the number of leading posixClasses that ECMAScript knows.
+const ecmaPosixClasses = 4
+
 // asciiClasses spells out the POSIX classes that regexp2 would extend to Unicode if they were written as [:name:].
 var asciiClasses = map[string]string{"Digit": `0-9`, "Space": ` \t-\r`}
 
@@ -131,7 +134,7 @@ func (p *javaPattern) namedClass(token string) (contents, negation string) {
 	}
 	name := token[3 : len(token)-1]
 	if i := slices.Index(posixClasses, name); i >= 0 {
-		p.onlyJava = p.onlyJava || i >= 4
+		p.onlyJava = p.onlyJava || i >= ecmaPosixClasses
 		return cmp.Or(asciiClasses[name], "[:"+strings.ToLower(name)+":]"), negation
 	}
 	if contents := javaClasses[separators.Replace(strings.ToLower(name))]; contents != "" {
@@ -170,8 +173,10 @@ func (p *javaPattern) class(open string, depth int) string {
 		union = append(union, classes...)
 	}
 	endOperand := func() {
-		if add(); len(union) > 0 {
-			operands, union = operands+"(?="+strings.Join(union, "|")+")", nil
+		add()
+		if len(union) > 0 {
+			operands += "(?=" + strings.Join(union, "|") + ")"
+			union = nil
 		}
 	}
 	for len(p.tokens) > 0 && depth < maxClassDepth {
@@ -180,7 +185,8 @@ func (p *javaPattern) class(open string, depth int) string {
 		case token == "]" && operands == "" && union == nil:
 			return strings.TrimSuffix(open, "]") + simple.String() + "]"
 		case token == "]":
-			if endOperand(); strings.Contains(open, "^") {
+			endOperand()
+			if strings.Contains(open, "^") {
 				operands = "(?!" + operands + ")"
 			}
 			return "(?:" + operands + "(?s:.))"

@@ -40,7 +40,8 @@ func ParseLinear(pattern string) (*Linear, error) {
 	var p program
 	p.add(tree, 1)
 	size := patternBytes + p.instructions*instructionBytes + p.runes*runeBytes
-	if tables := p.instructions*instructionBytes + (1+p.choices)*p.repeatedRunes*runeBytes; tables <= maxOnePassBytes {
+	tables := p.instructions*instructionBytes + (1+p.choices)*p.repeatedRunes*runeBytes
+	if tables <= maxOnePassBytes {
 		size += tables
 	} else {
 		// The one-pass tables would be too large. Go builds them only for a program that begins with ^, so an empty

@@ -152,7 +152,8 @@ func (p *avroParser) parse(n syntax.Node, namespace string) *avroType {
 		for _, branch := range n.Children {
 			t.children = append(t.children, p.parse(branch, namespace))
 		}
-		t.tagged = len(slices.DeleteFunc(slices.Clone(t.children), func(t *avroType) bool { return t.kind == "null" })) > 1
+		notNull := slices.DeleteFunc(slices.Clone(t.children), func(t *avroType) bool { return t.kind == "null" })
+		t.tagged = len(notNull) > 1
 	case slices.Contains(avroPrimitives, kind):
 	case n.Get("type").Children != nil:
 		return p.parse(n.Get("type"), namespace)

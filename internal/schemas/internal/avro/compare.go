@@ -71,7 +71,8 @@ func (c *avroComparison) sameName(r, w *avroType) bool {
 func (c *avroComparison) readsInUnion(r, w *avroType) (closest *compat.Conflict) {
 	c.Spend(len(r.children))
 	for _, branch := range r.children {
-		if branch.kind == w.kind && c.sameName(branch, w) || branch.kind == "union" || slices.Contains(avroPromotions[w.kind], branch.kind) {
+		sameType := branch.kind == w.kind && c.sameName(branch, w)
+		if sameType || branch.kind == "union" || slices.Contains(avroPromotions[w.kind], branch.kind) {
 			if closest = c.reads(branch, w); closest == nil {
 				return nil
 			}

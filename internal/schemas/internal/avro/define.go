@@ -88,7 +88,8 @@ func (a *avroNormalizer) schema(n syntax.Node, namespace string) any {
 	}
 	out := n.Members(syntax.Node.Lazy)
 	kind := n.Get("type").Text()
-	switch out["type"] = kind; kind {
+	out["type"] = kind
+	switch kind {
 	case "array":
 		out["items"] = a.schema(n.Get("items"), namespace)
 	case "map":
@@ -118,7 +119,8 @@ func (a *avroNormalizer) union(n syntax.Node, namespace string) []any {
 			}
 		}
 		a.require(n, !seen[name], "a union has the type %.100q twice", name)
-		branches, seen[name] = append(branches, branch), true
+		branches = append(branches, branch)
+		seen[name] = true
 	}
 	return branches
 }
@@ -131,7 +133,8 @@ func (a *avroNormalizer) named(n syntax.Node, namespace string, out map[string]a
 	kind, name := n.Get("type").Text(), fullName(n.Get("name").Text(), namespace)
 	a.require(n, n.Get("name").Text() != "", "a type of kind %s has no name", kind)
 	a.require(n, !a.defined[name] && !slices.Contains(avroPrimitives, name), "the type %.100q is defined twice", name)
-	a.defined[name], out["name"] = true, name
+	a.defined[name] = true
+	out["name"] = name
 	delete(out, "namespace")
 	a.checkFullName(n.Get("name"))
 	if !strings.Contains(n.Get("name").Text(), ".") {

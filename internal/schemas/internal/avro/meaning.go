@@ -106,7 +106,9 @@ func fieldAttributes(field syntax.Node, kind string) map[string]syntax.Node {
 	case "int", "long":
 		needInteger(all, "default")
 	case "float", "double": // Java also reads a number in quotes
-		if value, err := strconv.ParseFloat(fmt.Sprint(all["default"].Token), 64); all["default"].Token != json.Number("-0") && !errors.Is(err, strconv.ErrSyntax) {
+		written := all["default"].Token
+		value, err := strconv.ParseFloat(fmt.Sprint(written), 64)
+		if written != json.Number("-0") && !errors.Is(err, strconv.ErrSyntax) {
 			all["default"] = syntax.Node{Token: json.Number(strconv.FormatFloat(value, 'e', -1, 64))}
 		}
 	}

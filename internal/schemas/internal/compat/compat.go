@@ -86,13 +86,15 @@ func (v *Verdicts[Pair]) Of(pair Pair, compare func() *Conflict) *Conflict {
 		v.known = map[Pair]*Conflict{}
 	}
 	before := len(v.assumed)
-	v.known[pair], v.assumed = nil, append(v.assumed, pair)
+	v.known[pair] = nil
+	v.assumed = append(v.assumed, pair)
 	found := compare()
 	if found != nil {
 		for _, dependent := range v.assumed[before:] {
 			delete(v.known, dependent)
 		}
-		v.known[pair], v.assumed = found, v.assumed[:before]
+		v.known[pair] = found
+		v.assumed = v.assumed[:before]
 	}
 	return found
 }

@@ -37,7 +37,8 @@ func NewCodec(text string, references []syntax.Reference) codec.Codec {
 		s.title = root.Get("title").Text()
 	}
 	s.compiled = sync.OnceValues(func() (*jsondoc.Schema, error) {
-		schema, err := jsondoc.Compile(rootURL, jsondoc.NewDocuments(s, MaxCompiledBytes), func(c *jsonschema.Compiler) { c.DefaultDraft(jsonschema.Draft7) }) // as in Confluent's registry
+		useDraft7 := func(c *jsonschema.Compiler) { c.DefaultDraft(jsonschema.Draft7) } // as Confluent's registry does
+		schema, err := jsondoc.Compile(rootURL, jsondoc.NewDocuments(s, MaxCompiledBytes), useDraft7)
 		if err != nil {
 			return nil, fmt.Errorf("%w: %.600s", jsondoc.ErrInvalidSchema, oneLine(err))
 		}

@@ -92,7 +92,9 @@ func (c *jsonComparison) flatten(all conjunction, choices []conjunction, schemas
 		if s == nil || slices.Contains(all, s) {
 			continue
 		}
-		all, queue = append(all, s), append(append(queue, s.Ref), s.AllOf...)
+		all = append(all, s)
+		queue = append(queue, s.Ref)
+		queue = append(queue, s.AllOf...)
 		for _, branches := range []conjunction{s.AnyOf, s.OneOf} {
 			if len(branches) > 0 {
 				choices = append(choices, branches)
@@ -258,7 +260,9 @@ func (c *jsonComparison) holdsValues(r *jsonschema.Schema, w jsonCase) *compat.C
 		return compat.Conflictf("the reader allows only certain values, and the writer any %s", w.kind)
 	}
 	for _, value := range values {
-		if key := c.valueKey(value); r.Const != nil && key != c.valueKey(*r.Const) || r.Enum != nil && !c.enum(r.Enum)[key] {
+		key := c.valueKey(value)
+		violatesConst := r.Const != nil && key != c.valueKey(*r.Const)
+		if violatesConst || r.Enum != nil && !c.enum(r.Enum)[key] {
 			return compat.Conflictf("the writer allows the value %.100s, and the reader does not", key)
 		}
 	}
@@ -309,8 +313,8 @@ func (c *jsonComparison) holdsOne(branches conjunction, w jsonCase) (closest *co
 // holdsNot checks the reader's "not". That holds if the excluded schema does not allow the type of the case, or if the
 // writer has a "not" that excludes at least as much.
 func (c *jsonComparison) holdsNot(excluded *jsonschema.Schema, w jsonCase) *compat.Conflict {
-	if excluded == nil || !allows(excluded, w.kind) ||
-		w.some(func(s *jsonschema.Schema) bool { return s.Not != nil && c.accepts(s.Not, conjunction{excluded}) == nil }) {
+	excludesToo := func(s *jsonschema.Schema) bool { return s.Not != nil && c.accepts(s.Not, conjunction{excluded}) == nil }
+	if excluded == nil || !allows(excluded, w.kind) || w.some(excludesToo) {
 		return nil
 	}
 	return compat.Conflictf(`the reader's "not" may exclude what the writer allows`)
@@ -320,10 +324,11 @@ func (c *jsonComparison) holdsNot(excluded *jsonschema.Schema, w jsonCase) *comp
 // in pairs. Failing that, "then" must hold for the documents that match the reader's "if", and "else" for all
 // documents.
 func (c *jsonComparison) holdsCondition(r *jsonschema.Schema, w jsonCase) *compat.Conflict {
-	if r.If == nil || w.some(func(s *jsonschema.Schema) bool {
-		return s.If != nil && c.accepts(r.If, conjunction{s.If}) == nil && c.accepts(s.If, conjunction{r.If}) == nil &&
-			c.holdsWith(r.Then, w, s.Then, s.If) == nil && c.holdsWith(r.Else, w, s.Else) == nil
-	}) {
+	ensuresOutcomes := func(s *jsonschema.Schema) bool {
+		sameIf := s.If != nil && c.accepts(r.If, conjunction{s.If}) == nil && c.accepts(s.If, conjunction{r.If}) == nil
+		return sameIf && c.holdsWith(r.Then, w, s.Then, s.If) == nil && c.holdsWith(r.Else, w, s.Else) == nil
+	}
+	if r.If == nil || w.some(ensuresOutcomes) {
 		return nil
 	}
 	return cmp.Or(c.holdsWith(r.Then, w, r.If), c.holds(r.Else, w))

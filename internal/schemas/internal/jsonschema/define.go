@@ -67,7 +67,8 @@ func (l *limitedLoader) Load(url string) (any, error) {
 		return nil, fmt.Errorf("the schema has more than %d references", syntax.MaxReferences)
 	}
 	doc, err := l.next.Load(url)
-	if l.count(doc); l.subschemas > MaxSubschemas {
+	l.count(doc)
+	if l.subschemas > MaxSubschemas {
 		return nil, fmt.Errorf("the schema and its references have more than %d objects and booleans", MaxSubschemas)
 	}
 	return doc, err

@@ -89,7 +89,8 @@ func (s Codec) read(payload []byte, limit sizeLimit) (*protobufRecord, error) {
 		return nil, errors.New("the message indexes are not valid")
 	}
 	usual, other := s.at(indexes, s.hidesEntries), s.at(indexes, !s.hidesEntries)
-	if usual = cmp.Or(usual, other); usual == nil {
+	usual = cmp.Or(usual, other)
+	if usual == nil {
 		return nil, fmt.Errorf("the schema has no message with the indexes %v", indexes)
 	}
 	r := readProtobuf(newScanner(s.types, limit), usual, payload)
@@ -171,7 +172,8 @@ func (s Codec) Encoder(name string) (codec.EncodeFunc, error) {
 		if nested {
 			siblings = parent.Messages()
 		}
-		indexes, m = slices.Insert(indexes, 0, slices.Index(numbered(siblings, s.hidesEntries), m)), parent
+		indexes = slices.Insert(indexes, 0, slices.Index(numbered(siblings, s.hidesEntries), m))
+		m = parent
 	}
 	prefix, err := codec.Wire.AppendEncode(nil, 0, indexes)
 	prefix = bytes.TrimPrefix(prefix, make([]byte, 5)) // the caller writes the ID
@@ -206,7 +208,8 @@ func (s Codec) find(name string) (protoreflect.MessageDescriptor, error) {
 		return messages.Get(0), nil
 	}
 	for _, full := range []string{escape(name), string(s.file.Package()) + "." + name} {
-		if t, err := s.types.FindMessageByName(protoreflect.FullName(full)); err == nil && t.Descriptor().ParentFile() == s.file && !t.Descriptor().IsMapEntry() {
+		t, err := s.types.FindMessageByName(protoreflect.FullName(full))
+		if err == nil && t.Descriptor().ParentFile() == s.file && !t.Descriptor().IsMapEntry() {
 			return t.Descriptor(), nil
 		}
 	}

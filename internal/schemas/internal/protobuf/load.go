@@ -81,7 +81,8 @@ func (l *protobufLoader) load(name string) (err error) {
 			return err
 		}
 	} else if file == nil {
-		file, l.missing = new(descriptorpb.FileDescriptorProto), append(l.missing, name)
+		file = new(descriptorpb.FileDescriptorProto)
+		l.missing = append(l.missing, name)
 	}
 	if err := l.count(file); err != nil {
 		return err

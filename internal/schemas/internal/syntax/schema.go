@@ -64,7 +64,8 @@ func CheckNesting(text string) error {
 	for _, token := range brackets.FindAllString(text, -1) {
 		switch token {
 		case "{", "<", "[":
-			if depth++; depth > MaxSchemaDepth {
+			depth++
+			if depth > MaxSchemaDepth {
 				return ErrSchemaTooDeep
 			}
 		case "}", ">", "]":

@@ -49,7 +49,9 @@ func (c *Catalog) DeleteVersion(subject string, number int, permanent bool) (*Ve
 func (c *Catalog) checkUnreferenced(versions []*Version) error {
 	for _, v := range versions {
 		for referrer := range c.Referrers(v) {
-			if _, goes := slices.BinarySearchFunc(versions, referrer, compareVersions); !goes && (v.Deleted || !referrer.Deleted) {
+			_, deletedToo := slices.BinarySearchFunc(versions, referrer, compareVersions)
+			permanent := v.Deleted // only a soft-deleted version can be deleted permanently
+			if !deletedToo && (permanent || !referrer.Deleted) {
 				return Errorf(Referenced, "One or more references exist to version %d of subject '%s'. Delete version %d of subject '%s' in the same way first.",
 					v.Version, v.Subject, referrer.Version, referrer.Subject)
 			}

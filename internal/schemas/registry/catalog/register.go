@@ -228,7 +228,9 @@ func (c *Catalog) admitImport(ctx context.Context, v *Version, s candidate, numb
 // another registry has accepted it, and records have its ID.
 func importedText(s candidate) (string, error) {
 	d, err := s.define()
-	if refusal, ok := errors.AsType[*Error](err); ok && refusal.Code == InvalidSchema && (s.Type == sr.TypeProtobuf || json.Valid([]byte(s.Text))) {
+	refusal, ok := errors.AsType[*Error](err)
+	isInvalid := ok && refusal.Code == InvalidSchema
+	if isInvalid && (s.Type == sr.TypeProtobuf || json.Valid([]byte(s.Text))) {
 		return s.Text, nil
 	}
 	switch {

@@ -230,8 +230,9 @@ func (r *request) flag(name string) bool { return strings.EqualFold(r.query.Get(
 // decode reads the JSON body. It requires a Content-Type that a browser does not send to another site without asking
 // first, so that a web page cannot post to the registry.
 func (r *request) decode(into any) error {
-	if kind, _, _ := mime.ParseMediaType(r.http.Header.Get("Content-Type")); kind != "application/json" && kind != "application/octet-stream" &&
-		!(strings.HasPrefix(kind, "application/") && strings.HasSuffix(kind, "+json")) {
+	kind, _, _ := mime.ParseMediaType(r.http.Header.Get("Content-Type"))
+	isJSON := kind == "application/json" || strings.HasPrefix(kind, "application/") && strings.HasSuffix(kind, "+json")
+	if !isJSON && kind != "application/octet-stream" {
 		return catalog.Errorf(http.StatusUnsupportedMediaType, "The Content-Type must be %s or application/json.", contentType)
 	}
 	body, err := io.ReadAll(io.LimitReader(cmp.Or[io.ReadCloser](r.http.Body, http.NoBody), maxBodyBytes+1))

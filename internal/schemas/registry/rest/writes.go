@@ -47,7 +47,9 @@ func (r *request) register() (response, error) {
 		return v, nil
 	}
 	added, err := r.add(posted)
-	if refusal, ok := errors.AsType[*catalog.Error](err); ok && refusal.Status() < http.StatusInternalServerError && !posted.IsImport() {
+	refusal, ok := errors.AsType[*catalog.Error](err)
+	refused := ok && refusal.Status() < http.StatusInternalServerError
+	if refused && !posted.IsImport() {
 		return r.closestInstead(c, posted.Schema, refusal)
 	}
 	return added, err
@@ -59,7 +61,9 @@ func (r *request) existing(c *catalog.Catalog, posted catalog.Registration) *cat
 	if !superseded {
 		return v
 	}
-	if logged, _ := r.spellings.ContainsOrAdd(spelling{v.Subject, v.Version, sha256.Sum256([]byte(posted.Text))}, struct{}{}); !logged {
+	sent := spelling{v.Subject, v.Version, sha256.Sum256([]byte(posted.Text))}
+	logged, _ := r.spellings.ContainsOrAdd(sent, struct{}{})
+	if !logged {
 		r.log.Info("a schema has the meaning of an older version, so it gets that version's ID and its spelling is not kept; "+
 			"to make it the latest version, first run \"schemas check\": if that passes, soft-delete the older version and register the schema again; "+
 			"if it fails, or the subject is in the mode IMPORT or has metadata or rule sets, "+
