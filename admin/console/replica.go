@@ -4,7 +4,6 @@ import (
 	"context"
 	"net/http"
 	"slices"
-	"strings"
 
 	"github.com/iggykafka/gateway/admin/internal/viewer"
 	"github.com/iggykafka/gateway/core/security"
@@ -20,7 +19,7 @@ type replicaPages struct {
 type replicaPage struct {
 	list[replicastatus.Mirror]
 	Status *replicastatus.Status
-	// Problems are the first of the status's.
+	// Problems are the first longPageSize of Status.Problems.
 	Problems []replicastatus.Problem
 	LeftOut  string
 }
@@ -48,12 +47,21 @@ func (rp replicaPages) replica(ctx context.Context, r *http.Request) (any, error
 		status.Redact()
 	}
 	mirrors := viewer.Filter(ctx, slices.Clone(status.Mirrors), func(m replicastatus.Mirror) security.Resource { return viewer.Topic(m.Topic) })
-	leftOut := replicastatus.DescribeLeftOut(slices.DeleteFunc(slices.Clone(status.LeftOut), func(item string) bool {
-		name, isTopic := strings.CutPrefix(item, "the topic ")
-		return isTopic && len(viewer.Filter(ctx, []string{name}, viewer.Topic)) == 0
-	}))
 	return replicaPage{
-		newList(r, "mirrors", mirrors, mirrorColumns, "topic", func(m replicastatus.Mirror) string { return m.Topic }),
-		status, status.Problems[:min(len(status.Problems), longPageSize)], leftOut,
+		list:     newList(r, "mirrors", mirrors, mirrorColumns, "topic", func(m replicastatus.Mirror) string { return m.Topic }),
+		Status:   status,
+		Problems: status.Problems[:min(len(status.Problems), longPageSize)],
+		LeftOut:  describeExclusions(ctx, status.Exclusions()),
 	}, nil
+}
+
+// describeExclusions says what the replica does not copy. It omits the topics that the user may not describe.
+func describeExclusions(ctx context.Context, exclusions []replicastatus.Exclusion) string {
+	var phrases []string
+	for _, e := range exclusions {
+		if e.Topic == "" || viewer.May(ctx, describe, viewer.Topic(e.Topic)) {
+			phrases = append(phrases, e.Phrase)
+		}
+	}
+	return replicastatus.DescribeLeftOut(phrases)
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/iggykafka/gateway/internal/replication/engine/cluster"
 	"github.com/iggykafka/gateway/internal/replication/engine/state"
+	"github.com/iggykafka/gateway/internal/replication/replicastatus"
 )
 
 // Selection holds patterns, in which * stands for any characters. Without a pattern to include, everything is included.
@@ -65,7 +66,7 @@ func (s Scope) system(name string) bool {
 func (s Scope) Exclusions(source cluster.Metadata, o Options) (items []string) {
 	for name, t := range source.Topics {
 		if !s.CoversTopic(t) && !t.Internal && name != s.stateTopic && name != DefaultStateTopic {
-			items = append(items, "the topic "+name)
+			items = append(items, replicastatus.ExcludedTopic(name).Phrase)
 		}
 	}
 	slices.Sort(items)
