@@ -5,7 +5,8 @@
 # itself, on loopback, with their data in TMPDIR. Kafka takes the ports 19092 to 19094, one gateway 19095, and one Iggy 19096.
 #
 #   defaults    throughput and latency without fsync or TLS
-#   production  the same with fsync, TLS and SCRAM, and the CPU times
+#   stock       the same with the producers of Java and librdkafka, and their default settings
+#   production  the loads of defaults with fsync, TLS and SCRAM, and the CPU times
 #   clients     the CPU time for each operation of many clients that each do little; Kafka runs the everyday ones
 #   rarer       the other operations, beside Kafka
 #   growth      the operations that also run with ten times the clients, with fsync and on Iggy
@@ -26,11 +27,11 @@
 # BASELINE may name another kafka-gateway program, such as the last release. The parts clients, rarer, growth and validated
 # compare the gateway with it, and the comparisons of formats run it on Iggy in the batch format.
 # GATEWAY and BENCH may name programs that are already built.
-# The part defaults requires the Python package confluent-kafka.
+# The part stock requires the Python package confluent-kafka.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
-all=(defaults production clients rarer growth noise volume network failover footprint codec partitions backup validated filtered)
+all=(defaults stock production clients rarer growth noise volume network failover footprint codec partitions backup validated filtered)
 parts=("$@")
 [ $# -gt 0 ] || parts=("${all[@]}")
 for part in "${parts[@]}"; do
@@ -123,6 +124,11 @@ defaults() {
 	local compare=(formats 'embedded,batch,record' -kafka 127.0.0.1:19092)
 	"${compare[@]}" -only zstd-1m,zstd-16k -bytes 80000000 -rounds "$many_rounds"
 	"${compare[@]}" -only 100b,1k,latency,transactions -bytes 512000000 -records 1600000
+}
+
+stock() {
+	start_kafka "$work/kafka-stock"
+	local compare=(formats 'embedded,batch,record' -kafka 127.0.0.1:19092)
 	"${compare[@]}" -warmup 1 -only stock-1,stock-12 -bytes 150000000 -java "$java" -rounds "$few_rounds"
 	"${compare[@]}" -warmup 1 -only stock-1,stock-12 -bytes 250000000 -librdkafka 'python3 bench/librdkafka-perf-test.py'
 }

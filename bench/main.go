@@ -1,7 +1,7 @@
 // Command bench loads a Kafka-compatible server and prints what it measured:
 //
 //	go run ./bench 127.0.0.1:9092
-//	go run ./bench -rounds 5 127.0.0.1:9092 127.0.0.1:19092
+//	go run ./bench -rounds 4 127.0.0.1:9092 127.0.0.1:19092
 //	go run ./bench -only throughput -ca ca.pem -user u -password-file p 127.0.0.1:9092 ssl://127.0.0.1:9093 sasl_ssl://127.0.0.1:9094
 //	go run ./bench formats -iggy iggy-server -gateway bin/kafka-gateway -kafka 127.0.0.1:19092
 //	go run ./bench clients -gateway bin/kafka-gateway -baseline earlier-gateway -kafka 127.0.0.1:19092
