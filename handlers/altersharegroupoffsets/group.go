@@ -7,8 +7,9 @@ import (
 	"github.com/iggykafka/gateway/internal/groups/share/shareapi"
 )
 
-// group is the share group of one request. An empty share group keeps other types of groups from
-// using its ID, so a missing one is created only for a topic that has passed every check.
+// group is the share group whose offsets one request sets. If the group does not exist, the request creates it. But
+// even an empty share group keeps groups of other types from using its ID. So the creation is put off until a topic
+// has passed every check, and is undone if no offset could be stored.
 type group struct {
 	offsets shareapi.Offsets
 	id      string

@@ -76,7 +76,9 @@ func (d describer) describe(ctx context.Context, call handler.Call, req *kmsg.Co
 			}
 			resp.Groups = append(resp.Groups, g)
 		}
-		if groupview.AsksForAwaited(req) { // even for a group of another type
+		// The gateway's own tools can ask, in a tagged field, which members the group is waiting for. A group of
+		// another type gets that field too, with its error.
+		if groupview.AsksForAwaited(req) {
 			size := groupview.AwaitedOf(d.groups, from.Group, time.Now()).AddTo(&resp.Groups[len(resp.Groups)-1])
 			if err := call.Reserve(ctx, int64(size)); err != nil {
 				return nil, err

@@ -53,7 +53,7 @@ func (d describer) describe(ctx context.Context, call handler.Call, req *kmsg.De
 		Type: req.ResourceType, Pattern: req.ResourcePatternType, Name: req.ResourceName,
 		Principal: req.Principal, Host: req.Host, Operation: req.Operation, Permission: req.PermissionType,
 	}
-	// An empty list would tell an auditor that nobody has access.
+	// Reject an invalid filter. It would match nothing, and an empty list would suggest that nobody has access.
 	if err := filter.Validate(); err != nil {
 		resp.ErrorCode, resp.ErrorMessage = errcode.Refusal(err)
 		return resp, nil

@@ -1,9 +1,11 @@
 // Package describecluster handles DescribeCluster (key 60), versions 0 to 2: it returns the
 // cluster's ID, its brokers and its controller.
 //
-// Version 0 is KIP-700, version 1 adds the endpoint type (KIP-919), and version 2 reports
-// whether a broker is fenced (KIP-1073). Only broker endpoints are supported, and a registered
-// gateway that is down is reported as fenced.
+// Version 0 is KIP-700, version 1 adds the endpoint type (KIP-919), and version 2 reports whether a broker is fenced
+// (KIP-1073). Only broker endpoints are supported, and a registered gateway that is down is reported as fenced.
+//
+// The gateway's own commands can ask for more, in tagged fields: the problems that affect the gateway's health, its
+// status as a replica of another cluster, and the URL of its schema registry.
 package describecluster
 
 import (
@@ -97,14 +99,15 @@ func (d describer) describe(ctx context.Context, call handler.Call, req *kmsg.De
 	if req.IncludeClusterAuthorizedOperations {
 		resp.ClusterAuthorizedOperations = operations(ctx, call)
 	}
-	d.registry.Answer(req, resp)
+	d.registry.Answer(req, resp) // adds the schema registry's URL, if the request asks for it
 	if d.replica != nil && replicastatus.Asked(req) {
 		return resp, d.addReplica(ctx, call, resp)
 	}
 	return resp, nil
 }
 
-// addProblems responds with nothing but the gateway's problems, because the rest needs a working store.
+// addProblems responds to a request for the gateway's problems. The response has nothing else, because the usual
+// fields need a working store.
 func (d describer) addProblems(ctx context.Context, call handler.Call, req *kmsg.DescribeClusterRequest, resp *kmsg.DescribeClusterResponse) error {
 	if !call.AllowedCluster(ctx, kmsg.ACLOperationDescribe) {
 		refuse(resp, kerr.ClusterAuthorizationFailed.Code)
@@ -116,7 +119,7 @@ func (d describer) addProblems(ctx context.Context, call handler.Call, req *kmsg
 	return problem.AddTo(resp, d.problems.Problems(ctx))
 }
 
-// addReplica adds the status of the gateway's replica, if it is one.
+// addReplica adds the replication status, if the gateway is a replica of another cluster.
 func (d describer) addReplica(ctx context.Context, call handler.Call, resp *kmsg.DescribeClusterResponse) error {
 	status := d.replica.Status(ctx)
 	switch {

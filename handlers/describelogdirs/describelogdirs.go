@@ -113,7 +113,8 @@ func (d describer) describe(ctx context.Context, call handler.Call, req *kmsg.De
 	return buildResponse(ctx, out, nil)
 }
 
-// damaged returns the partitions with unreadable records, if the request asks for them.
+// damaged returns the partitions with unreadable records, if the request asks for them in a private tagged field.
+// topicResult marks those partitions with the same field.
 func (d describer) damaged(req *kmsg.DescribeLogDirsRequest) map[backend.Partition]bool {
 	source, ok := backend.As[problem.Source](d.store)
 	if !ok || !problem.DamageMarked(&req.UnknownTags) {

@@ -13,6 +13,9 @@ import (
 	"github.com/iggykafka/gateway/internal/replication/mirror"
 )
 
+// A replica is a gateway that copies another cluster, including its users. Kafka's response has no salts or keys, so
+// a replica asks for those in a private tagged field. This file decides who gets that "export", and audits it.
+
 // exportAudit is the optional capability of a security.Audit to record requests for credentials.
 type exportAudit interface {
 	Exported(who security.Requester, users int, refusal string)
@@ -22,9 +25,10 @@ type exportAudit interface {
 type exporter struct {
 	policy mirror.CredentialPolicy
 	audit  exportAudit    // may be nil
-	visits *mirror.Visits // may be nil
+	visits *mirror.Visits // records the time of the last export; may be nil
 }
 
+// export returns the credentials of all users. If the caller may not have them, it sets out.Refusal instead.
 func (e exporter) export(ctx context.Context, call handler.Call, store security.ScramCredentials) (out mirror.Export, err error) {
 	if out.Refusal = e.refusal(call); out.Refusal == "" && store != nil {
 		if out.Users, err = mirror.ReadUsers(ctx, store); err != nil {
@@ -35,7 +39,8 @@ func (e exporter) export(ctx context.Context, call handler.Call, store security.
 	if out.Refusal == "" && e.visits != nil {
 		e.visits.Last.Store(new(time.Now()))
 	}
-	// A replica asks every few seconds, so a connection is audited only when it learns something new.
+	// A replica asks every few seconds. So audit each distinct result only once for each connection. Peer.First
+	// returns true the first time that the connection passes it a given string.
 	content := sha256.New()
 	_ = json.NewEncoder(content).Encode(out) // it has no type that could fail
 	if e.audit != nil && call.Peer.First("export "+string(content.Sum(nil))) {

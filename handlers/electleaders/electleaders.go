@@ -134,7 +134,9 @@ func describeOffsets(loss backend.Loss) string {
 		return fmt.Sprintf("the records from offset %d on cannot be read; consumers skip them, and new records get higher offsets", loss.From)
 	case loss.Unreadable:
 		return fmt.Sprintf("the records at offsets %d to %d cannot be read, and consumers skip them", loss.From, loss.To-1)
-	case loss.To == loss.From+1: // the least that a backend can report, also if only its own messages are lost
+	// One offset is the smallest loss that a backend can report. It also reports that if it has lost only its own
+	// messages, and no record.
+	case loss.To == loss.From+1:
 		return fmt.Sprintf("any records from offset %d on are lost, and new records get offsets from there", loss.From)
 	}
 	return fmt.Sprintf("the records at offsets %d to %d are lost, and new records get offsets from %d on", loss.From, loss.To-1, loss.From)

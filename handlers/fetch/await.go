@@ -62,10 +62,11 @@ func (fs *fetchState) await(ctx context.Context, wait time.Duration) error {
 // it, and because the store sends no signal when unreadable records become readable.
 const maxBackOff = 500 * time.Millisecond
 
-// countedButReadNothing reports whether the store counted available bytes, but the reads returned
-// neither records nor an error. If that empty response were sent at once, the client would retry in
-// a busy loop. The placeholder of a wide gap is no better, because Sarama moves only one offset
-// for it.
+// countedButReadNothing reports whether the store counted available bytes, but the reads returned neither records nor
+// an error. If that empty response were sent at once, the client would retry in a busy loop.
+//
+// A placeholder for a wide range of offsets without records (see package gapmarker) counts as nothing read. Sarama
+// advances by only one offset for each such response, so it would loop in the same way.
 func (fs *fetchState) countedButReadNothing() bool {
 	counted := false
 	for i := range fs.entries {

@@ -92,8 +92,8 @@ type cache struct {
 	slots     map[int32]*slot
 	total     sessionSize
 	evictions uint64
-	// evictable has the sessions that are older than evictionAge. A client that gets no session asks again
-	// with every fetch, so a refusal must not visit all sessions.
+	// evictable has the sessions that are older than evictionAge. The list keeps evictFor from visiting all sessions.
+	// That matters when the cache is full, because a client that is refused a session asks again with every fetch.
 	evictable slotsBySize
 	// removed holds the sessions that were closed while mu was held. The method unlock stops their
 	// watches.
@@ -290,9 +290,11 @@ func (c *cache) evictFor(s *slot, size sessionSize) bool {
 	return false
 }
 
-// expire evicts a session that has not been used for evictionAge. Kafka keeps such a session
-// until it needs the slot. Here an unused session costs more, because the backend keeps watching
-// its partitions. The first call comes at that age, and makes a session that stays evictable.
+// expire runs on a session's timer, and evicts the session if it has not been used for evictionAge. Kafka keeps such
+// a session until it needs the slot. Here an unused session costs more, because the backend keeps watching its
+// partitions.
+//
+// The timer first fires when the session is evictionAge old. So expire also adds the session to c.evictable.
 func (c *cache) expire(s *slot) {
 	c.mu.Lock()
 	defer c.unlock()

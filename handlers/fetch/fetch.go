@@ -136,6 +136,7 @@ func (fs *fetchState) serve(ctx context.Context) (*kmsg.FetchResponse, error) {
 	fs.minBytes = min(int64(fs.req.MinBytes), int64(fs.sizeLimit()))
 	wait := min(time.Duration(fs.req.MaxWaitMillis)*time.Millisecond, fs.limits.MaxWait)
 	deadline := time.Now().Add(wait)
+	// The time from here to inStore.End does not count against the client's request time quota.
 	inStore := storewait.Begin(&fs.call)
 	if err := fs.await(ctx, wait); err != nil {
 		return nil, err

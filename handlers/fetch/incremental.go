@@ -97,8 +97,9 @@ func (fs *fetchState) updateSession(incremental bool) {
 			s.markPending(p)
 		}
 		if e.exceedsQuota {
-			s.moveToEnd(p) // the quota may never let it through, so it loses its turn in any case
+			s.moveToEnd(p) // even if the response is withheld, because the quota may never let this record through
 		}
+		// If throttling discards this response, session.retract restores this rank, which undoes the move below.
 		p.rankIfWithheld = p.rank
 		if len(e.records) > 0 {
 			s.moveToEnd(p) // read it last next time, so that no partition starves

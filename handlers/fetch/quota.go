@@ -6,23 +6,26 @@ import (
 	"github.com/iggykafka/gateway/internal/requests"
 )
 
-// This file handles a batch that is larger than the burst of the client's quota, fs.call.MaxBytes.
-// A response with such a batch could be throttled to an empty one on every retry.
+// This file handles a batch that is too large for the client's fetch quota. The quota's "burst", fs.call.MaxBytes, is
+// the most that an idle client can fetch at once without being throttled. A response that exceeds the quota is
+// replaced with an empty one, so a batch above the burst could be withheld on every retry.
 
 const (
-	// maxBursts is the most that a quota ever lets through at once, as a multiple of its burst. The
-	// burst is the allowance for one window less than quotas.windows, but a busy client's usage is
-	// measured over up to one window more. That is 1.2 bursts by default, and 3 with two windows.
+	// maxBursts is the most that a quota ever lets through at once, as a multiple of its burst. With n windows
+	// (quotas.windows), the burst is the allowance for n-1 windows, but a busy client's usage is measured over up to
+	// n+1. The ratio is 12/10 for the default of 11 windows, and 3/1 for the minimum of 2.
 	maxBursts = 3
-	// maxPassedOver limits how many records a request reads in vain because they exceed the quota.
+	// maxPassedOver limits how many partitions a request reads and then leaves out, because their next record exceeds
+	// the quota.
 	maxPassedOver = 8
 )
 
-// fitToQuota returns what the response holds of its first batch, which exceeds the size limit.
+// fitToQuota is called if the first batch of a response exceeds the response's size limit. It returns the bytes to
+// send for that batch, or nil to leave the partition out.
 //
-// It cuts a batch that exceeds the burst down to about half of that. If even one record can never
-// be delivered, it is left out in favor of the partitions after it, which it would block. Without
-// such a partition it stays, and the client is throttled.
+// A batch that exceeds the burst is cut down to about half of the burst, but keeps at least one record. That record
+// alone may be so large that the quota never lets it through. It would then block the partitions after it, so it is
+// left out if one of those has records. Otherwise it stays, and the client is throttled.
 func (fs *fetchState) fitToQuota(ctx context.Context, s *space, e *entry, batch []byte) []byte {
 	burst := fs.call.MaxBytes()
 	if len(batch) <= burst {

@@ -183,9 +183,10 @@ func (s *session) takePending() (pending []*sessionPartition, closed bool) {
 	return pending, s.closed
 }
 
-// retract makes the next fetch report the partitions of the last response again, in the same order.
-// It is called if the client did not get that response. If a withheld response counted as a turn,
-// the few responses that a quota lets through could always fall to the same partitions.
+// retract is called if a quota has withheld the last response from the client. It makes the next fetch report that
+// response's partitions again, and restores their places in the read order. If withheld responses rotated the order
+// too, the few responses that the quota lets through could always begin with the same partitions, and the others
+// would starve.
 func (s *session) retract() {
 	for _, p := range s.reported {
 		p.known, p.rank = unknownOffsets, p.rankIfWithheld

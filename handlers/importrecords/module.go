@@ -35,11 +35,12 @@ var Module = fx.Module("importrecords", fx.Provide(provide, func(b backend.Backe
 	return mirror.Served(ok)
 }), fx.Invoke(findGuards))
 
-// findGuards completes the handler with the code that an import would bypass. provide cannot do
-// that, because finding it takes all handlers, including this one.
+// findGuards sets im.guards: the plugins and other code around Produce that an import would bypass. provide cannot do
+// that, because finding them depends on all handlers, including the one that provide returns.
 func findGuards(im *importer, in importguard.In, log optional.Dep[*zap.Logger]) {
 	im.guards = importguard.Find(in)
-	// A filter concerns only some topics, and the refusal of an import names it.
+	// Log the guards that turn imports off for all topics. A filter covers only some topics (Covers), and is named in
+	// the error when an import into one of those is refused.
 	for _, guard := range im.guards {
 		if im.mirrors != nil && guard.Covers == nil {
 			storage.LogTurnedOff(log.Value, guard.Name, storage.Imports)

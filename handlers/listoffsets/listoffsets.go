@@ -118,8 +118,8 @@ func (l lister) list(ctx context.Context, call handler.Call, req *kmsg.ListOffse
 			out.Partitions = append(out.Partitions, result)
 		}
 	}
-	// Run the searches, up to l.readers of them at once. What the store learns from now on is recent
-	// enough for all of them, however long they take.
+	// Run the searches, up to l.readers of them at once. WithArrival records the current time. The store may answer
+	// every search from state that it has confirmed since then, however long the searches take.
 	storage.ReadEach(storage.WithArrival(ctx), l.readers, searches, func(ctx context.Context, s *search) {
 		resp.Topics[s.topic].Partitions[s.partition] = l.searchPartition(ctx, s.id, req.IsolationLevel, s.requested)
 	})
@@ -246,7 +246,9 @@ func find(ctx context.Context, store Store, id backend.Partition, timestamp int6
 		if timestamp == latest {
 			return backend.Found{Offset: bounds.End, Timestamp: -1}, err
 		}
-		if errors.Is(err, backend.ErrUnreadable) { // that may hide only the end, and a read shows the start
+		// Unreadable records may hide only the log's end. Available still returns the start, even if it finds offset
+		// 0 out of range.
+		if errors.Is(err, backend.ErrUnreadable) {
 			if _, bounds, err = store.Available(ctx, id, 0, 0); errors.Is(err, backend.ErrOffsetOutOfRange) {
 				err = nil
 			}

@@ -20,15 +20,21 @@ import (
 	"github.com/iggykafka/gateway/internal/util/tasks"
 )
 
-// A creation can take minutes on Iggy, or wait that long for others. Responses are sent in order, so a
-// Metadata request that waited for it would also hold up the client's writes to other topics. As in Kafka,
-// topics are therefore created in the background. Unlike in Kafka, requests wait at first, because some
-// clients give up after a few quick retries. Later ones do not: librdkafka sends many, whose waits would add up.
+// This file creates the missing topics that a Metadata request names.
+//
+// On Iggy, creating a topic can take minutes, or wait that long behind other creations. A connection's responses are
+// sent in order, so a Metadata request that waited so long would also hold up the client's writes to other topics. As
+// in Kafka, topics are therefore created in the background.
+//
+// Unlike in Kafka, requests do wait during the first creationWait, because some clients give up after a few quick
+// retries. After that deadline, a request for the topic is told at once to retry. librdkafka sends many such
+// requests, and their waits would add up.
 
 const (
-	// creationWait is how long the new topics of one request are waited for, all together.
+	// creationWait is how long a request waits for all of its new topics together.
 	creationWait = 2 * time.Second
-	// attemptTimeout keeps a call that hangs from blocking its topic's name for good.
+	// attemptTimeout bounds one creation. Otherwise a backend call that hangs would prevent all further attempts to
+	// create that topic.
 	attemptTimeout = 5 * time.Minute
 	// maxAttempts bounds the memory of unfinished creations.
 	maxAttempts = 4096
@@ -46,20 +52,22 @@ type creator struct {
 
 // attempt is the creation of one topic. Its result and errors are valid once done is closed.
 type attempt struct {
-	deadline time.Time // no request waits for it longer
+	deadline time.Time // after this time, requests no longer wait for the result
 	done     chan struct{}
 	result   entry
-	err      error // the backend's
-	panicked error
+	err      error // the backend's error
+	panicked error // set if the creation has panicked
 }
 
 func newCreator(topics backend.Topics, background *tasks.Group, log *zap.Logger) *creator {
 	return &creator{topics: topics, tasks: background, log: log, attempts: map[string]*attempt{}}
 }
 
-// start returns the unfinished attempt for a topic, or else charges the caller's quota for a new one. That
-// begins after previous, which may be nil, so that one request cannot fill the backend's queue.
-// If there is no attempt, the error code makes the client retry.
+// start returns the attempt that is creating a topic. If there is none yet, it charges the caller's quota and starts
+// one. If it cannot start one, it returns nil and an error code that makes the client retry.
+//
+// previous is the same request's latest attempt, or nil. A new attempt shares its deadline, and calls the backend
+// only after previous has finished, so that one request cannot fill the backend's queue.
 func (c *creator) start(ctx context.Context, call handler.Call, n backend.NewTopic, previous *attempt) (_ *attempt, code int16) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -85,6 +93,7 @@ func (c *creator) start(ctx context.Context, call handler.Call, n backend.NewTop
 		if running.Err() != nil {
 			return
 		}
+		// The creation outlives the request, but is canceled when the gateway stops.
 		work, cancel := context.WithTimeout(context.WithoutCancel(ctx), attemptTimeout)
 		defer cancel()
 		stop := context.AfterFunc(running, cancel)
@@ -98,7 +107,8 @@ func (c *creator) start(ctx context.Context, call handler.Call, n backend.NewTop
 	return a, 0
 }
 
-// finish must be deferred. It leaves a panic to the waiting requests, where it ends only a connection.
+// finish ends an attempt, and must be deferred. A panic in the background would crash the gateway. So finish recovers
+// it, and attempt.await repeats it in each waiting request, where it only closes a connection.
 func (c *creator) finish(name string, a *attempt) {
 	if p := recover(); p != nil {
 		a.panicked = fmt.Errorf("%v\n%s", p, debug.Stack())
@@ -128,7 +138,7 @@ func (c *creator) create(ctx context.Context, call handler.Call, n backend.NewTo
 	return entry{name: &n.Name, code: errcode.ForTopics(err)}, err
 }
 
-// await reports whether the attempt has finished by its deadline.
+// await waits for the attempt until its deadline, and reports whether it has finished.
 func (a *attempt) await(ctx context.Context) bool {
 	ctx, cancel := context.WithDeadline(ctx, a.deadline)
 	defer cancel()

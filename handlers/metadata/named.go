@@ -123,10 +123,12 @@ func (s server) byName(ctx context.Context, name *string, c *creation) entry {
 	return entryOf(&t)
 }
 
-// topicOwner is a backend with a topic that a part of the gateway creates when it first needs it.
+// topicOwner is an optional interface of a backend. It identifies the topics that a part of the gateway creates for
+// itself when it first needs them.
 type topicOwner interface{ CreatesOnDemand(name string) bool }
 
-// reserved reports whether a name is that of one of Kafka's internal topics, or of a topicOwner's.
+// reserved reports whether a topic must not be created automatically: it is one of Kafka's internal topics, or the
+// gateway creates it itself (topicOwner).
 func (s server) reserved(name string) bool {
 	owner, ok := backend.As[topicOwner](s.topics)
 	return topicname.Reserved(name) || ok && owner.CreatesOnDemand(name)
@@ -138,7 +140,7 @@ type creation struct {
 	newPartitions int64                 // total partitions of the topics that the request has tried to create
 	collisions    topicadmin.Collisions // finds names that differ only in dots and underscores
 	call          handler.Call
-	latest        *attempt // nil before the first
+	latest        *attempt // the request's latest creation (creator.go), or nil
 	// The cluster-wide CREATE permission is checked once, and cached here.
 	clusterChecked, clusterAllowed bool
 }
@@ -156,6 +158,8 @@ func (c *creation) mayCreate(ctx context.Context, name string) bool {
 // existing one, that is, differs from it only in dots and underscores.
 func (s server) create(ctx context.Context, name *string, c *creation) entry {
 	refused := func(code int16) entry { return entry{name: name, code: code} }
+	// The configuration declares this topic, but its creation has been postponed. Creating it here would give it the
+	// default settings instead.
 	if s.pending.Has(*name) {
 		return notReady(name)
 	}

@@ -112,7 +112,7 @@ func (c committer) resolve(ctx context.Context, call handler.Call, req *kmsg.Off
 				commit := commitOf(&topic, p, now)
 				if source != "" {
 					result.ErrorCode = c.markCopied(ctx, &commit, &topic, source)
-				} else if commit.Offset == earliest {
+				} else if commit.Offset == earliest { // KafkaJS asks for the first record; see earliest.go
 					result.ErrorCode = starts.moveToStart(ctx, &commit)
 				}
 				if result.ErrorCode == 0 {

@@ -10,14 +10,19 @@ import (
 	"github.com/iggykafka/gateway/core/errcode"
 )
 
-// earliest is the offset that KafkaJS commits to reset a group to a partition's first record. A
-// store takes any negative offset for a deletion, after which a consumer may begin at the log end.
+// This file handles commits of the offset -2, which KafkaJS sends to reset a group to a partition's first record. A
+// store treats any negative offset as a deletion of the commit, after which a consumer may begin at the log end. So
+// the handler commits the log start offset instead.
+
+// earliest is the offset that stands for a partition's first record.
 const earliest = -2
 
 // startFinder replaces earliest with the log start offset in the commits of one request.
 type startFinder struct {
-	store  Store
-	failed bool // the client must retry, so further lookups would only wait for more timeouts
+	store Store
+	// failed is set once a lookup has failed. The client must then retry anyway, so later lookups are skipped: each
+	// might wait for another timeout.
+	failed bool
 }
 
 // moveToStart sets a commit to the log start offset, and returns its error code. With several

@@ -31,7 +31,8 @@ const maxRecordErrors = 1000
 // zstdVersion is the first Produce version that allows zstd compression.
 const zstdVersion = 7
 
-// fetchOverhead is more than a Fetch response for one partition takes beside its batch and the topic's name.
+// fetchOverhead is an upper bound for the bytes that a Fetch response for one partition needs in addition to the
+// batch and the topic's name.
 const fetchOverhead = 160
 
 // checker checks the partitions of one request.
@@ -43,7 +44,10 @@ type checker struct {
 	now        int64 // current time in Unix milliseconds
 	errorsLeft int   // how many more invalid records the response may list
 	reserved   int64 // bytes that the request has reserved for decompression
-	copyLimit  int   // the size up to which the batches that the store will recompress can be fetched; 0 if there are none
+
+	// copyLimit is the largest size that a batch may have after the store has recompressed it, so that it can still
+	// be fetched. It is 0 if no batch of the request needs recompression.
+	copyLimit int
 
 	// txnDenial, unless empty, is why the request may not use a transaction. It applies to
 	// every partition.
@@ -76,8 +80,9 @@ func (c *checker) check(ctx context.Context, e *entry) (record.Batch, error) {
 		e.fail(kerr.CorruptMessage, "%v", corrupt)
 		return batch, nil
 	}
-	// Batches are decompressed one at a time, so reserve only the largest decoder's memory. Requests
-	// that kept a smaller one meanwhile could all wait for each other.
+	// Batches are decompressed one at a time, so the request needs only the largest decoder's memory. Return the
+	// smaller reservation before waiting for the larger one. Otherwise several requests could each hold memory that
+	// the others are waiting for.
 	if need := batch.DecoderMemory(); need > c.reserved {
 		budget.Return(c.call, c.reserved)
 		if err := c.call.Reserve(ctx, need); err != nil {

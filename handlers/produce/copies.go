@@ -10,18 +10,21 @@ import (
 	"github.com/iggykafka/gateway/core/backend"
 )
 
-// This file keeps a batch from being stored after its producer was told that it is not. That is
-// invariant 4 in order.go.
+// This file keeps a batch from being stored after its producer was told that the batch has failed. That is invariant
+// 4 in order.go. The "copies" of a batch are its first transmission and its retries.
 //
-// A producer whose requests time out closes its connection, and retries on a new one. The old
-// connection's requests still arrive, and the gateway may see its end only after all of them.
-// Suppose that they have batches A and B, and that A expires in the producer. The retry of B is then
-// out of order, so the producer sends those records again in a new epoch. If the old connection
-// stored A and B in between, the records of B would be there twice.
+// A producer whose requests time out closes its connection, and retries on a new one. The old connection's requests
+// still arrive, and the gateway may notice the disconnect only after it has handled them all. Suppose that those
+// requests have the batches A and B, and that the producer gives up on A because A has expired. It retries only B,
+// which is rejected as out of order. So the producer sends B's records again in a new epoch. If the old connection
+// stored A and B in between, the log would have B's records twice.
 //
-// So a permanent error rules out the producer's older connections, for that partition and epoch
-// (failedBatches.rejected). A copy that is already in the store is past that check. Its retry
-// therefore waits until it has ended, and is then recognized as a duplicate if it was stored.
+// Two rules prevent that:
+//
+//   - Once a batch has got a permanent error, the producer's older connections may store nothing more in that
+//     partition and epoch (failedBatches.rejected).
+//   - A copy that has already been passed to the store is past that check. So a retry waits until the earlier copy
+//     has its result (inProgress). If that copy was stored, the store recognizes the retry as a duplicate.
 
 // errSuperseded closes a connection that its producer has replaced.
 var errSuperseded = errors.New("a batch of this producer was rejected on a newer connection")
@@ -33,7 +36,8 @@ type batchID struct {
 	span
 }
 
-// inProgress has the batches that are between order.enforce and the recording of their results.
+// inProgress tracks the batches that requests are handling, from before order.enforce until their results are
+// recorded. For each batch, ended has a channel that is closed when its request is done.
 type inProgress struct {
 	mu    sync.Mutex
 	ended map[batchID]chan struct{}
@@ -92,6 +96,7 @@ func (p *inProgress) remove(ids []batchID) {
 	}
 }
 
+// timeOut fails the entries that have no error yet with REQUEST_TIMED_OUT.
 func timeOut(entries []entry) {
 	for i := range entries {
 		if e := &entries[i]; e.code == 0 {

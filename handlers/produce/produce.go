@@ -90,6 +90,7 @@ func newHandler(params Params, fallback txnapi.Fallback, table *refusals) handle
 	concurrency := backend.ConcurrencyOf(store)
 	outermost := func(ctx context.Context, call handler.Call, req *kmsg.ProduceRequest, next handler.Handler) (kmsg.Response, error) {
 		if next == self { // there is no middleware
+			// If concurrent appends share a sync, let the connection have more requests in progress.
 			if overlap, ok := call.Overlap.(requests.SharedSyncOverlap); ok && concurrency.SharedSyncs {
 				overlap.AllowMore()
 			}
@@ -133,7 +134,7 @@ type server struct {
 	order    order        // keeps each idempotent producer's batches in sequence
 	fallback txnapi.Fallback
 
-	inProgress *inProgress // keeps the copies of a batch apart
+	inProgress *inProgress // makes a retry wait for the earlier copy of its batch (copies.go)
 }
 
 // produce handles one request. It validates each partition's batch, enforces producer ordering
@@ -165,6 +166,7 @@ func (s server) produce(ctx context.Context, call handler.Call, req *kmsg.Produc
 	budget.Return(call, c.reserved)
 	leave := s.inProgress.enter(ctx, set.entries)
 	defer leave()
+	// The time from here to inStore.End does not count against the client's request time quota.
 	inStore := storewait.Begin(&call)
 	// Fail the batches that would overtake one that must be retried.
 	if err := s.order.enforce(ctx, call, req, s.txns.coordinator, set.entries); err != nil {

@@ -64,13 +64,16 @@ type refusal struct {
 
 func (r refusal) exists() bool { return !r.at.IsZero() }
 
-// rejection is a permanent failure, and the newest connection that has had one in that epoch.
+// rejection is a batch that failed permanently, and the connection on which it was sent. If several connections have
+// had such a failure in one producer epoch, it is that of the newest. Newer connections have higher numbers, and 0
+// means that the connection is unknown.
 type rejection struct {
 	refusal
 	on requests.Connection
 }
 
-// rulesOut reports whether a batch may have been sent before the rejected one.
+// rulesOut reports whether a batch of the given producer epoch must not be stored, because it comes from an older
+// connection than the rejected batch did; see copies.go.
 func (r rejection) rulesOut(epoch int16, on requests.Connection) bool {
 	return epoch == r.epoch && 0 < on && on < r.on
 }
@@ -117,7 +120,8 @@ func (f *failedBatches) markStored(s span) {
 	}
 }
 
-// markRejected records that the batch s got a non-retriable error on a connection.
+// markRejected records that the batch s got a non-retriable error on a connection. It keeps an earlier rejection that
+// has a later epoch, or the same epoch and a newer connection.
 func (f *failedBatches) markRejected(s span, on requests.Connection, now time.Time) {
 	if on > 0 && (s.epoch > f.rejected.epoch || s.epoch == f.rejected.epoch && on >= f.rejected.on) {
 		f.rejected = rejection{refusal{s, now}, on}

@@ -19,6 +19,7 @@ var Module = fx.Provide(
 		var features feature.Out
 		groups := groupview.ShareGroupsOf(c, partitions.Value) // nil if share groups are off
 		if groups != nil {
+			// Keep a new share group from taking the ID of a stopped consumer group that still has offsets.
 			groups = shareapi.ProtectConsumerGroups(groups, partitions.Value, b)
 			features.Features = []feature.Feature{{Name: "share.version", Max: 2, Level: 2}} // level 2 adds dead-letter topics
 		}

@@ -75,6 +75,9 @@ func (c committer) commit(ctx context.Context, call handler.Call, req *kmsg.TxnO
 		return resp, nil
 	}
 	inStore := storewait.Begin(&call)
+	// If the group coordinator forgets its members in a restart (VolatileGroup), the transaction coordinator refuses
+	// the offsets of records that were consumed before a restart. MemberID and SelfAssigned tell it who has consumed
+	// them. SelfAssigned means that the request names no member, and that the group has none.
 	code := c.txns.CommitOffsets(ctx, transaction.OffsetsRequest{
 		ID:            req.TransactionalID,
 		Producer:      transaction.Producer{ID: req.ProducerID, Epoch: req.ProducerEpoch},

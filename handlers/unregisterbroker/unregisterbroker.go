@@ -59,6 +59,7 @@ func (u unregisterer) unregister(ctx context.Context, call handler.Call, req *km
 	return resp, nil
 }
 
+// isAbsent reports whether a gateway is registered but down, so that its registration can be removed.
 func (u unregisterer) isAbsent(id int32) bool {
 	return u.Gateways != nil && u.Entries != nil &&
 		slices.ContainsFunc(u.Gateways.Membership().Absent, func(g backend.Gateway) bool { return g.ID == id })
