@@ -8,19 +8,23 @@ import (
 	"github.com/iggykafka/gateway/core/record"
 )
 
+// This file reuses the buffers in which batches are filtered. A request is charged for the memory of the buffers that
+// it borrows. So idle buffers are pooled by size class, and a request with small batches is not charged for buffers
+// that a large batch has grown. The "cost" of buffers is the bytes that are charged for them.
+
 const (
-	// maxPooledRecord is the largest memory for one record that idle buffers keep.
+	// maxPooledRecord keeps buffers out of the pools if a single record has needed more than this many bytes.
 	maxPooledRecord = 1 << 20
-	// Idle buffers of class n cost at most 2^n bytes, which is from 256 KiB to 16 MiB.
+	// The pool of size class n has buffers that cost at most 2^n bytes. The classes range from 256 KiB to 16 MiB.
 	minClass, maxClass = 18, 24
 )
 
 // buffers are reused from batch to batch, and from request to request.
 type buffers struct {
 	rewriter     record.Rewriter
-	rewriterCost int64 // what it has last reported
+	rewriterCost int64 // the memory that rewriter has last reported
 
-	// These hold the copy of one record.
+	// These hold the copy of the record that the filter function sees, and its changed headers.
 	copied     []byte
 	headers    []Header
 	encoded    record.Headers
@@ -29,10 +33,11 @@ type buffers struct {
 
 func (b *buffers) cost() int64 { return b.rewriterCost + b.recordCost }
 
-// idleBuffers has a pool for each class, so that a small batch is not charged for the buffers of a large one.
+// idleBuffers has a pool for each size class.
 var idleBuffers [maxClass + 1]idlePool
 
-// classOf returns the class whose buffers are ample for a batch. A wrong guess only prevents their reuse.
+// classOf estimates generously how much memory filtering a batch takes, and returns the size class for that amount.
+// If the estimate is too low, the buffers outgrow their class, and are just not reused.
 func classOf(b record.Batch) int {
 	const perPlainByte, perCompressedByte, perCompressedRecord = 8, 128, 4 << 10
 	ample := perPlainByte * int64(len(b.Bytes))
@@ -42,8 +47,9 @@ func classOf(b record.Batch) int {
 	return min(max(bits.Len64(uint64(ample)), minClass), maxClass) // #nosec G115 -- positive
 }
 
-// idlePool keeps buffers until the next garbage collection. A sync.Pool would keep some of each class for each CPU,
-// which no budget covers, and which adds up to hundreds of megabytes on a large machine.
+// idlePool keeps buffers until the next garbage collection. It is not a sync.Pool, which would keep some buffers of
+// each class for each CPU. No budget covers idle buffers, and those would add up to hundreds of megabytes on a large
+// machine.
 type idlePool struct {
 	mu    sync.Mutex
 	stack []weak.Pointer[buffers]

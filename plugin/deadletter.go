@@ -19,10 +19,22 @@ import (
 	"github.com/iggykafka/gateway/internal/requests"
 )
 
+// This file keeps dead letters from revealing what a Fetch filter withholds.
+//
+// When a share group gives up on a record, the gateway can write a "dead letter" (or "letter") to a topic named
+// dlq.*. The letter's headers name the topic, partition and offset of the failed record, its "original". The letter
+// may also have a copy of the original's key, value and headers. Suppose that a filter masks the values in the topic
+// "customers". That filter does not cover "dlq.customers", so a consumer could read the unmasked values there.
+//
+// So a letterGuard reads each letter's original, passes both records through the request's filters, and compares the
+// results. If the letter would show something that differs from the original, the guard removes the copy.
+
 const (
-	// originalBytes and originalOffsets bound one read of originals, which also serves the next letters.
+	// One read of originals asks for originalBytes, and filters the records of up to originalOffsets offsets. It
+	// covers more than one record, so that the following letters can use its result too.
 	originalBytes, originalOffsets = 16 << 10, 1024
-	// maxLetterHops is how many dead letters of dead letters are followed. Forged ones may form a cycle.
+	// An original may itself be a dead letter. maxLetterHops limits how far such a chain is followed, because forged
+	// letters may form a cycle.
 	maxLetterHops = 3
 )
 
@@ -31,8 +43,10 @@ type fetchFilters []*filter
 
 type fetchFiltersKey struct{}
 
-// guarded returns middleware that applies f to a response with apply. The innermost filter first
-// applies a letterGuard, because only it sees dead letters as they are stored.
+// guarded returns middleware that filters a response with f. apply is filter.fetch or filter.shareFetch.
+//
+// If f is the innermost of the request's filters, the middleware first applies a letterGuard. Only at that point are
+// the dead letters still as they were stored.
 func guarded[Q kmsg.Request, R kmsg.Response](
 	f *filter, apply func(*filter, context.Context, handler.Call, Q, R) error,
 ) func(context.Context, handler.Call, Q, Next[R]) (R, error) {
@@ -68,7 +82,7 @@ func (filters fetchFilters) cover(topic string) bool {
 	return slices.ContainsFunc(filters, func(f *filter) bool { return f.covers(topic) })
 }
 
-// apply passes a record through the filters of its topic, in the order of a response.
+// apply passes a record through the filters that cover its topic, innermost first, as they see a response.
 func (filters fetchFilters) apply(ctx context.Context, call handler.Call, r *Record) error {
 	topic, partition := r.Topic, r.Partition
 	for _, f := range slices.Backward(filters) {
@@ -83,22 +97,22 @@ func (filters fetchFilters) apply(ctx context.Context, call handler.Call, r *Rec
 	return nil
 }
 
-// letterGuard keeps one request from reading in a dead letter what filters withhold in its source.
+// letterGuard checks the dead letters in one response.
 //
-// A letter copies a record's key, value and headers, but not the topic and timestamp that a filter
-// may decide on. So the guard filters the original too, and removes the copy unless the caller
-// would get the same from both. A letter may lack the headers: older releases did not copy them.
+// Filtering the letter's copy as if it were the original would not be enough: the copy lacks the original's topic and
+// timestamp, on which a filter may decide. So the guard reads and filters the original itself. It compares the
+// headers separately from the key and value, because letters from older releases have no copy of the headers.
 type letterGuard struct {
 	store   backend.Backend
 	filters fetchFilters
-	hops    int // how many letters lie between this guard's and the one in the response
+	hops    int // 0 for the letters in the response, 1 for their originals that are letters, and so on
 
 	// The fields below are set at the first read of originals.
 	editor   *editor
 	inner    *letterGuard // for originals that are dead letters
 	reserved int          // the bytes of the largest read
-	// visible has the digests of what the caller gets at some offsets of source. That of a rejected
-	// record is zero.
+	// source is the partition from which originals were last read. For each offset of that read, visible has the
+	// digest of the record as the caller would get it. The digest is zero if a filter rejects the record.
 	source  origin
 	visible map[int64]digest
 }
@@ -133,7 +147,8 @@ func digestOf(r *Record) (d digest) {
 // isCopied reports whether a header is the original's own, rather than one that describes its failure.
 func isCopied(h Header) bool { return !strings.HasPrefix(h.Key, share.DeadLetterHeader) }
 
-// unreadOriginal is a failure of the backend, for which the reader of a dead letter waits.
+// unreadOriginal means that the backend failed to read an original. The response then ends before the letter's batch,
+// and the consumer has to fetch it again.
 type unreadOriginal struct{ error }
 
 func (g *letterGuard) close() {
@@ -157,7 +172,9 @@ func (g *letterGuard) protects(topic string) bool {
 
 func isLetterTopic(topic string) bool { return strings.HasPrefix(topic, share.DeadLetterPrefix) }
 
-// check is a filter function for dead-letter topics.
+// check is the filter function for dead-letter topics. It removes the parts of a letter's copy that differ from what
+// the caller would get of the original. If the original is gone, or the caller may not read it, check removes the
+// whole copy.
 func (g *letterGuard) check(ctx context.Context, call handler.Call, letter *Record) error {
 	source, offset := originOf(letter)
 	hasCopy := letter.Key != nil || letter.Value != nil || slices.ContainsFunc(letter.Headers, isCopied)
@@ -195,7 +212,8 @@ func (g *letterGuard) preview(ctx context.Context, call handler.Call, letter *Re
 	return digestOf(shown), err
 }
 
-// read fills visible from an offset on. Originals that are gone, corrupt or forbidden are left out.
+// read replaces g.visible with the originals in source from an offset on. It leaves out those that are deleted or
+// corrupt, or that the caller may not read.
 func (g *letterGuard) read(ctx context.Context, call handler.Call, source origin, offset int64) error {
 	g.source = source
 	g.visible = map[int64]digest{}
@@ -257,7 +275,7 @@ func (g *letterGuard) observeBatches(ctx context.Context, call handler.Call, bat
 	return nil
 }
 
-// observe adds the editor's current record to visible.
+// observe filters an original, which is a copy of the editor's current record, and adds the result to g.visible.
 func (g *letterGuard) observe(ctx context.Context, call handler.Call, original *Record) (err error) {
 	if isLetterTopic(original.Topic) {
 		err = g.inner.check(ctx, call, original)

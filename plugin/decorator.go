@@ -12,9 +12,10 @@ import (
 // backend.As. A decorator overrides a capability by implementing it, and only then intercepts its
 // calls. Fetch without copying is lost, and so is backend.Concurrent without the part [Concurrent].
 //
-// After a call has failed, the gateway probes the backend through its decorators every five seconds.
-// It repeats reads, and appends a transactional batch without a guard, which the backend refuses. Its
-// producer ID is math.MaxInt64, and it has one empty record or none. Pass it on like any other batch.
+// After a call has failed, the gateway probes the backend through its decorators every five seconds. To probe reads,
+// it repeats them. To probe appends, it sends a transactional batch without a backend.Guard, which the backend
+// refuses to store. That batch has the producer ID math.MaxInt64, and one empty record or none. A decorator should
+// pass it on like any other batch.
 //
 // To report an outage, wrap backend.ErrUnavailable: clients then retry, and `cluster health` lists
 // it. An error that the backend package does not define counts as a refusal of the client's
@@ -58,7 +59,8 @@ type decoratedBackend struct {
 	concurrent bool // the plugin has the part Concurrent
 }
 
-// Concurrency implements backend.Concurrent.
+// Concurrency implements backend.Concurrent. If self is not d, then a type that embeds d has inherited this method,
+// and that type has not opted in to concurrent calls.
 func (d *decoratedBackend) Concurrency(self backend.Logs) backend.Concurrency {
 	if own, _ := self.(*decoratedBackend); own != d || !d.concurrent {
 		return backend.Concurrency{}

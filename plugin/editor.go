@@ -21,14 +21,15 @@ const (
 	headerCost = 80
 	// noTimestamp is the timestamp of a record that has none.
 	noTimestamp = -1
-	// listingTime is how long a produced batch is searched for further rejections after its first.
+	// One rejected record fails a whole produced batch. Filtering then continues for at most listingTime, so that the
+	// response can list the batch's other rejected records too.
 	listingTime = 3 * time.Second
 	// timeSlice is how long a request filters before it lets other goroutines run.
 	timeSlice = 3 * time.Millisecond
 )
 
-// errListedEnough ends the filtering of a batch that has failed anyway. Otherwise slow rejections
-// could reach the request's timeout, and the producer would retry them forever.
+// errListedEnough ends the filtering of a produced batch when listingTime is over. Without that limit, a filter that
+// rejects slowly could make the request time out, and the producer would retry the batch forever.
 var errListedEnough = errors.New("the batch has been rejected")
 
 // editor calls a filter function for the records of one request, and rewrites their batches.
@@ -37,17 +38,19 @@ type editor struct {
 	fn func(context.Context, handler.Call, *Record) error
 	// produced is set if the batches come from a producer, not from the store.
 	produced bool
-	// responseBytes is otherwise about the size of their response before it is filtered.
+	// responseBytes is about the size of the response that the batches belong to, before filtering. It selects the
+	// queue for memory (queueOf), and is unused if produced is set.
 	responseBytes int
-	// marksGaps makes edit end a batch with a gap marker if its last record is rejected.
+	// marksGaps makes edit append a gap marker to a batch whose last record is rejected. That is a synthetic
+	// transaction marker, which takes a consumer past offsets without records; see package gapmarker.
 	marksGaps bool
 
-	// record is what the function sees. It is a copy, so that comparing it with the original
-	// also finds changes made in place.
+	// record is what fn sees. It is a copy of the batch's record, so that comparing the two afterwards also finds the
+	// changes that fn has made in place.
 	record Record
 	offset int64 // of record
 
-	sliceBegan time.Time
+	sliceBegan time.Time // when the current timeSlice began
 }
 
 // newEditor returns an editor that the caller closes.
@@ -59,7 +62,8 @@ func newEditor(call handler.Call, fn func(context.Context, handler.Call, *Record
 // other errors close the connection.
 type badBatch struct{ error }
 
-// filterError is an error of the filter function, whatever it wraps.
+// filterError marks an error of the filter function. It is never taken for a badBatch, even if it wraps an error such
+// as record.ErrInvalid.
 type filterError struct{ error }
 
 func (e filterError) Unwrap() error { return e.error }
@@ -116,8 +120,8 @@ func (e *editor) shareCPU() {
 	}
 }
 
-// markGap adds a gap marker to a shortened batch that ends before the original does. It replaces
-// an empty batch.
+// markGap takes a batch from which a filter has removed records. If that batch now ends before the original does,
+// markGap appends a gap marker for the missing offsets. If it has no records left, the marker replaces it.
 func markGap(shortened []byte, original record.Batch) []byte {
 	switch b, _, _ := record.Parse(shortened); { // it was just built
 	case b.Count == 0:
@@ -134,7 +138,7 @@ func (e *editor) load(ctx context.Context, b record.Batch, r *record.Record) err
 	if err := e.fitRecord(ctx, 2*int64(size)+headerCost*int64(r.Headers.Len())); err != nil {
 		return err
 	}
-	if size >= cap(e.copied) { // never nil, or empty fields would become null
+	if size >= cap(e.copied) { // also allocates for size 0, because a nil buffer would make empty fields null
 		e.copied = make([]byte, 0, size+size/2+1)
 	}
 	e.copied, e.headers = e.copied[:0], e.headers[:0]
@@ -181,8 +185,8 @@ func (e *editor) store(b record.Batch, r *record.Record) record.Edit {
 	return edit
 }
 
-// hasAppendTime reports whether the batch's timestamp replaces those of its records. A
-// producer's flag does not count: the handler clears it, or refuses the batch.
+// hasAppendTime reports whether the batch's timestamp replaces those of its records (LogAppendTime). That flag is
+// ignored in a produced batch, because the Produce handler will clear it or refuse the batch.
 func (e *editor) hasAppendTime(b record.Batch) bool { return !e.produced && b.LogAppendTime() }
 
 func (e *editor) timestampOf(b record.Batch, r *record.Record) int64 {

@@ -18,12 +18,15 @@ import (
 	"github.com/iggykafka/gateway/internal/storage/gapmarker"
 )
 
-// fetch filters the batches of a response.
+// fetch filters the batches of a Fetch response.
 //
-// A gap marker takes the consumer past rejected records at the end of a batch. In versions that
-// cannot have one, the batch keeps its offsets, as after compaction. Batches that no longer fit
-// the response are cut from the end of their partition, and the consumer fetches them again.
-// So are those that remain when the request's turn is over (turns.go).
+// If the last records of a batch are rejected, the consumer must still advance past their offsets. So a gap marker
+// (package gapmarker) follows the batch. In Fetch versions that cannot have such a marker, the batch keeps its range
+// of offsets instead, as after compaction.
+//
+// A filter may enlarge batches. Those that no longer fit the response are cut from the end of their partition, and
+// the consumer fetches them again. The same happens to the batches that are not yet filtered when the request has to
+// make way for others (turns.go).
 func (f *filter) fetch(ctx context.Context, call handler.Call, req *kmsg.FetchRequest, resp *kmsg.FetchResponse) error {
 	run := fetchRun{filter: f, call: call, req: req, resp: resp}
 	defer run.close()
@@ -52,8 +55,8 @@ type fetchRun struct {
 
 	// The fields below are set at the first filtered topic.
 	editor *editor
-	// spare is how many bytes the response may still grow. It is negative if the first batch
-	// took more than that.
+	// spare is how many bytes the response may still grow. It becomes negative if the first batch, which is sent
+	// whatever its size, grows by more. Later partitions are then dropped until the response fits again.
 	spare int
 	asked map[partitionKey]*kmsg.FetchRequestTopicPartition
 }
@@ -88,7 +91,7 @@ func (r *fetchRun) filterTopic(ctx context.Context, t *kmsg.FetchResponseTopic) 
 			if err := r.filterPartition(ctx, name, t, p); err != nil {
 				return err
 			}
-		case r.spare < 0:
+		case r.spare < 0: // an earlier partition has grown into this one's space
 			r.spare, p.RecordBatches = r.spare+len(p.RecordBatches), []byte{}
 		}
 		r.hasRecords = r.hasRecords || len(p.RecordBatches) > 0
@@ -100,7 +103,8 @@ func failPartition(p *kmsg.FetchResponseTopicPartition, code int16) {
 	p.ErrorCode, p.RecordBatches = code, []byte{}
 }
 
-// prepare does the work that responses without filtered records are spared.
+// prepare sets the editor, spare and asked. It runs at the first filtered partition, so that a response without
+// filtered records avoids this work.
 func (r *fetchRun) prepare() {
 	r.editor = newEditor(r.call, r.Fetch)
 	r.editor.marksGaps = gapmarker.Usable(r.req.Version)
@@ -128,11 +132,13 @@ func (r *fetchRun) prepare() {
 	r.spare = max(0, min(int(r.req.MaxBytes), r.call.MaxBytes(), frame)-records)
 }
 
+// filterPartition replaces a partition's batches with filtered ones, up to the first that cannot be delivered.
 func (r *fetchRun) filterPartition(ctx context.Context, topic string, t *kmsg.FetchResponseTopic, p *kmsg.FetchResponseTopicPartition) error {
 	if r.editor == nil {
 		r.prepare()
 	}
 	stored := p.RecordBatches
+	// In a fetch session, the response can have partitions that the request does not list.
 	asked, listed := r.asked[partitionKey{t.Topic, t.TopicID, p.Partition}]
 	limit := len(stored)
 	if listed {
@@ -165,14 +171,16 @@ func (r *fetchRun) filterPartition(ctx context.Context, topic string, t *kmsg.Fe
 		if err != nil {
 			return err
 		}
-		// An inner filter's gap markers stay with their batch, which may end before the fetch offset.
+		// An inner filter may have put gap markers after this batch. Keep or cut them together with the batch,
+		// because the batch alone may end before the fetch offset.
 		markers := gapmarker.Leading(after)
 		after = after[len(markers):]
 		if edited != nil {
 			edited = append(edited, markers...)
 		}
 		if !listed && len(out.records) == 0 {
-			// Only the fetch session knows this partition's limit. One batch may exceed any.
+			// The partition's size limit is unknown here, because only the fetch session has it. Allow the first
+			// batch even so, if the response has space for it: a single batch may exceed a partition's limit.
 			limit = min(len(stored)+r.spare, max(limit, len(edited)))
 		}
 		first := !r.hasRecords && len(out.records) == 0
@@ -228,7 +236,7 @@ func (o *output) add(ctx context.Context, call handler.Call, original, edited []
 	}
 	if size > cap(o.records) { // always at the first change
 		capacity := max(size, min(2*size, limit))
-		// ElasticMemory.AwaitBuffer would take back the buffer that holds the stored bytes.
+		// Do not wait with ElasticMemory.AwaitBuffer. It would release the handler's buffer, which holds o.stored.
 		reserved, err := call.ElasticMemory().TryReserve(ctx, int64(capacity))
 		if err == nil && !reserved && first {
 			capacity, reserved, err = size, true, call.Reserve(ctx, int64(size))

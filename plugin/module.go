@@ -104,8 +104,9 @@ const ShareGroups Capability = 2
 //
 // # Components
 //
-// A candidate's Make is called only if the configuration selects it, and should open its store in a lifecycle
-// hook.
+// A component such as a backend, a coordinator or an authorizer is registered by name, as a candidate that the
+// configuration can select. A candidate's Make is called only if it is selected, and should open its store in a
+// lifecycle hook.
 //
 // gateway.Plugins() consists of Admin(), Core(), Handlers(), Coordinator(), Backend(), Registry(),
 // jsonschema.Module and schemaregistry.Module. You can list them yourself, with Admin() first, and substitute
@@ -146,7 +147,7 @@ type owner struct {
 	shareGroups bool
 }
 
-// link returns the plugin's link around handlers.
+// link returns the plugin's entry in the chain of wrappers around the handlers.
 func (p owner) link(wrap func(next handler.Handler) handler.Handler) chain.Link[handler.Handler] {
 	link := chain.NewLink(p.name, wrap)
 	link.Concurrent, link.ShareGroups = p.concurrent, p.shareGroups
@@ -251,6 +252,8 @@ func linkCoordinator(p owner, tag string) fx.Option {
 	)
 }
 
+// unchosen returns the error for a decorator in a program that lacks gateway.Backend() or gateway.Coordinator(). list
+// is the name of that function.
 func unchosen(plugin, kind, list string) error {
 	return fmt.Errorf("plugin %q decorates the %s, which requires gateway.%s() in the list of modules; register your own %[2]s there by name, with a chosen.Out",
 		plugin, kind, list)

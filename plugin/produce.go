@@ -48,6 +48,7 @@ type failure struct {
 // If that lasts, `cluster health` shows the reason, which should therefore not quote the record.
 func Retry(format string, args ...any) error { return &postponement{fmt.Errorf(format, args...)} }
 
+// postponement is the error that [Retry] returns.
 type postponement struct{ error }
 
 // produce filters the batches of a request before the handler sees them.
@@ -66,6 +67,8 @@ func (f *filter) produce(
 	if len(failures) == 0 {
 		return resp, err
 	}
+	// With acks=0 there is no response, and a failure closes the connection. Give the filter's reason for that,
+	// instead of the handler's complaint about missing records.
 	if _, refused := errors.AsType[*handler.Refusal](err); refused || err == nil && resp == nil {
 		for _, failed := range failures { // one reason is enough to close the connection
 			return nil, &handler.Refusal{Err: fmt.Errorf("produce with acks=0: %s", failed.message)}
@@ -94,7 +97,7 @@ func report(failures map[partitionKey]*failure, resp *kmsg.ProduceResponse) {
 type produceRun struct {
 	*filter
 	call     handler.Call
-	listed   int  // rejected records
+	listed   int  // how many rejected records the failures list
 	changed  bool // the request holds the copy of a changed batch
 	failures map[partitionKey]*failure
 }
@@ -166,9 +169,10 @@ func (r *produceRun) filterTopic(ctx context.Context, name string, t *kmsg.Produ
 	return nil
 }
 
-// beyondBudget returns the failure of a batch with which the request needs more than the whole memory budget.
+// beyondBudget returns the failure for a batch that cannot be filtered, because the request would then need more than
+// the whole memory budget.
 func (r *produceRun) beyondBudget() *failure {
-	if r.changed { // it may fit once the earlier batches have been stored
+	if r.changed { // the request also holds changed copies of earlier batches, so a retry without those may fit
 		return &failure{code: kerr.NotEnoughReplicas.Code, message: "The filtered batches of the request together exceed the gateway's memory_budget."}
 	}
 	return &failure{code: kerr.MessageTooLarge.Code, message: "Filtering the uncompressed record batch needs more than the gateway's memory_budget."}

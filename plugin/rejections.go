@@ -22,6 +22,7 @@ func Reject(format string, args ...any) error {
 	return &rejection{fmt.Errorf(format, args...), format, args}
 }
 
+// rejection is the error that [Reject] returns. It keeps the format and the arguments for the method redacted.
 type rejection struct {
 	error
 	format string
@@ -64,6 +65,7 @@ type rejectionLog struct {
 	logged *simplelru.LRU[rejectionSource, time.Time]
 }
 
+// rejectionSource is a client and the topic to which it has sent a rejected batch.
 type rejectionSource struct{ topic, principal, host string }
 
 func newRejectionLog(log *zap.Logger) *rejectionLog {

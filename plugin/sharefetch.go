@@ -19,14 +19,16 @@ import (
 
 // shareFetch filters the batches of a ShareFetch response.
 //
-// It removes rejected records from the acquired ranges too, or the member would acknowledge them
-// as gaps. The handler releases whatever the final response does not list.
+// The response also lists the ranges of offsets that the member has acquired. Rejected records are removed from those
+// ranges too. Otherwise the member would acknowledge them as gaps, that is, as offsets without records. Afterwards,
+// the ShareFetch handler releases every acquired record that the final response does not list. A release counts as a
+// delivery attempt, unless the record was "postponed" with share.Delivery.Postpone.
 func (f *filter) shareFetch(ctx context.Context, call handler.Call, req *kmsg.ShareFetchRequest, resp *kmsg.ShareFetchResponse) error {
 	run := shareFetchRun{filter: f, call: call, delivery: share.DeliveryOf(ctx), editor: newEditor(call, f.Fetch)}
 	defer run.editor.close()
 	frame := math.MaxInt
 	if call.MaxFrame > 0 {
-		frame = call.MaxFrame / 2 // the ranges may grow too
+		frame = call.MaxFrame / 2 // leave space for the acquired ranges, which rejections can split
 	}
 	limit := min(int(req.MaxBytes), call.MaxBytes(), frame)
 	size := shareapi.FetchResponseSize(resp)
@@ -165,7 +167,8 @@ func (r *shareFetchRun) edit(ctx context.Context, p *sharePartition, batch recor
 	return edited, rejected, err
 }
 
-// stopAt leaves a batch and those after it to a later request. It returns a cause that must close the connection.
+// stopAt ends a partition's output before batch, which could not be added because of cause. It leaves that batch and
+// the following ones to a later request. If cause is an error that must close the connection, stopAt only returns it.
 func (r *shareFetchRun) stopAt(p *sharePartition, batch record.Batch, cause error) error {
 	bad, isBad := errors.AsType[badBatch](cause)
 	unread, isUnread := errors.AsType[unreadOriginal](cause)
@@ -179,7 +182,7 @@ func (r *shareFetchRun) stopAt(p *sharePartition, batch record.Batch, cause erro
 	case isBad:
 		r.warn(p.topic, p.id.Index, batch.BaseOffset, bad)
 		p.response.ErrorCode = kerr.CorruptMessage.Code
-		postponeFrom = batch.LastOffset() + 1 // it counts as delivered, so the group gets past it
+		postponeFrom = batch.LastOffset() + 1 // the bad batch counts as delivered, so that the group gets past it
 	case isUnread:
 		shareapi.FailFetch(p.response, unread.error)
 	}

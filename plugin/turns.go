@@ -11,17 +11,21 @@ import (
 	"github.com/iggykafka/gateway/internal/requests/budget"
 )
 
-// Filtering one response from a backlog can take many seconds, and its request holds memory all that time. Other
-// consumers of the topic would wait that long for theirs. So a response ends early when others wait in its queue. It then
-// lacks its remaining batches of filtered topics, and the client fetches those again.
+// This file makes fetches take turns at the memory for filtering.
 //
-// The last partitions of a response could starve that way. A client need not rotate its partitions, and a fetch session
-// rotates by what the handler has read, not by what is left of it. So while responses end early, filtering starts at a
-// random partition. A fixed rotation could fall into step with that of the client, the session or another filter.
-// ShareFetch needs none of this, because its handler puts each partition first in turn.
+// Filtering one response from a backlog can take many seconds, and its request holds memory all that time. Other
+// consumers of the topic would wait just as long for their memory. So once a response has been filtered for turnTime,
+// its turn is over as soon as other requests wait in its queue (editor.queueOf). The response is then sent without
+// the batches of filtered topics that remain, and the client fetches those again.
+//
+// If filtering always began at the first partition, the last ones could starve. A client need not rotate its
+// partitions. A fetch session does rotate them, but by what the handler has read, and not by what a filter has let
+// through. So after a response has ended early, filtering starts at a random partition for a while. A fixed rotation
+// could fall into step with that of the client, the session or another filter. ShareFetch needs no such rotation,
+// because its handler puts each partition first in turn.
 
 const (
-	// turnTime is how long a response is filtered at least.
+	// turnTime is how long a response may be filtered before it has to make way for waiting requests.
 	turnTime = 500 * time.Millisecond
 	// rotationPeriod is how long Fetch responses start at a random partition after one has ended early.
 	rotationPeriod = 10 * time.Minute
@@ -30,7 +34,7 @@ const (
 // turn is one response's use of the filters' memory. The zero value has just begun.
 type turn struct{ over bool }
 
-// continues reports whether the response may filter another batch. It always may filter its first.
+// continues reports whether the response may filter another batch. The first batch is always allowed.
 func (t *turn) continues(w *workspace) bool {
 	if !t.over && w.timeInUse() >= turnTime {
 		t.over = budget.BlocksFilterQueue(w.call)
@@ -38,10 +42,11 @@ func (t *turn) continues(w *workspace) bool {
 	return !t.over
 }
 
-// rotation chooses where one filter starts in Fetch responses. It is safe for concurrent use.
+// rotation chooses the partition at which one filter starts in a Fetch response. Before the time until, the choice is
+// random. Otherwise it is the first partition. A rotation is safe for concurrent use.
 type rotation struct{ until atomic.Pointer[time.Time] }
 
-// extend is called when a response has ended early.
+// extend makes the choice random for the next rotationPeriod. It is called when a response has ended early.
 func (r *rotation) extend() { r.until.Store(new(time.Now().Add(rotationPeriod))) }
 
 // order returns the topics in the order of filtering. The result shares its partitions with the response, whose own

@@ -9,10 +9,12 @@ import (
 	"github.com/iggykafka/gateway/internal/requests/budget"
 )
 
-// A batch does not say how much memory filtering it takes. That shows only as it is decompressed, and as the filter
-// changes its records. Charging too little lets a burst exhaust the process. Charging too much lets few requests run at
-// once, which is slow if the filter waits for another service. So a workspace keeps a request's charge close to what
-// the request holds at each moment.
+// This file charges the memory for filtering to the gateway's memory budget.
+//
+// A batch's header does not show how much memory filtering it takes. That becomes known only as the batch is
+// decompressed, and as the filter changes its records. Charging too little lets a burst of requests exhaust the
+// process's memory. Charging too much lets few requests run at once, which is slow if the filter waits for another
+// service. So a workspace keeps a request's charge close to what the request holds at each moment.
 //
 // For example, a filter changes every record of an lz4 batch of 60 KB, which has 1 MB of records. Buffers count twice,
 // because they may double as they grow.
@@ -28,7 +30,7 @@ import (
 // Each increase can wait. Package workmem explains why those waits cannot deadlock.
 
 const (
-	// reserveStep is the unit in which memory is reserved, so that few records need to.
+	// reserveStep is the smallest reservation in bytes, so that most records need no reservation of their own.
 	reserveStep = 16 << 10
 	// smallBatch is the size in bytes up to which a batch does not queue behind the larger ones of its topic.
 	smallBatch = 2 << 10
@@ -37,8 +39,9 @@ const (
 	shortResponse = 128 << 10
 )
 
-// queueOf names the queue in which a batch waits for memory. A topic's producers do not wait behind its consumers, and
-// consumers of a few new records do not wait for the turns of all that read a backlog.
+// queueOf names the queue in which a batch waits for memory. Each topic has several queues. So its producers do not
+// wait behind its consumers, a consumer of a few new records does not wait behind those that read a backlog, and a
+// small batch does not wait behind large ones.
 func (e *editor) queueOf(topic string, b record.Batch) string {
 	var queue string
 	switch {
@@ -59,13 +62,13 @@ func (e *editor) queueOf(topic string, b record.Batch) string {
 type workspace struct {
 	call     handler.Call
 	*buffers     // nil before the first batch
-	class    int // of the largest batch so far
+	class    int // the highest size class of a batch so far (buffers.go)
 
-	queue    string // of the current batch
-	reserved int64
+	queue    string // the queue in which the current batch waits for memory
+	reserved int64  // bytes that are charged for the buffers, and that close returns
 
-	began  time.Time     // when the first batch did
-	waited time.Duration // for memory, since then
+	began  time.Time     // when the first batch began
+	waited time.Duration // the total wait for memory since then
 }
 
 // begin prepares for a batch.
@@ -74,7 +77,7 @@ func (w *workspace) begin(ctx context.Context, queue string, b record.Batch) err
 	w.class = max(w.class, classOf(b))
 	if w.buffers == nil {
 		w.began = time.Now()
-		// The request takes its turn before it borrows buffers, so that it holds none in the queue.
+		// Wait for the first reservation before borrowing buffers, so that the request holds none while it is queued.
 		if err := w.charge(ctx, b.DecoderMemory()); err != nil {
 			return err
 		}
@@ -112,7 +115,7 @@ func (w *workspace) fitRecord(ctx context.Context, cost int64) error {
 	return w.charge(ctx, w.cost())
 }
 
-// charge raises or lowers the reserved bytes to need, or to at most one step more.
+// charge adjusts the reservation so that it is at least need bytes, and at most reserveStep more.
 func (w *workspace) charge(ctx context.Context, need int64) error {
 	switch {
 	case need > w.reserved:
@@ -128,7 +131,8 @@ func (w *workspace) charge(ctx context.Context, need int64) error {
 	return nil
 }
 
-// reserveForRequest charges memory that close does not return.
+// reserveForRequest charges bytes to the request, and waits for them if necessary. It does not add them to
+// w.reserved, so close does not return them unless the caller does that.
 func (w *workspace) reserveForRequest(ctx context.Context, bytes int64) error {
 	before := time.Since(w.began)
 	err := budget.ForFilters(w.call).Reserve(ctx, w.queue, bytes)
@@ -144,7 +148,8 @@ func (w *workspace) timeInUse() time.Duration {
 	return time.Since(w.began) - w.waited
 }
 
-// close returns the memory. Another batch may begin afterwards.
+// close returns the reserved memory, and pools the buffers unless they have grown too large. The workspace can be
+// used again afterwards.
 func (w *workspace) close() {
 	if b := w.buffers; b != nil && b.cost() <= 1<<w.class && max(b.recordCost, int64(b.encoded.Bytes())) <= maxPooledRecord {
 		b.rewriter.Reserve = nil

@@ -16,6 +16,7 @@ import (
 	"github.com/iggykafka/gateway/plugin/internal/validation"
 )
 
+// rule is a [Rule] with its compiled schema. If framed is set, a value may have a schema registry's prefix.
 type rule struct {
 	name   string
 	topics []string
@@ -30,6 +31,7 @@ func (r rule) covers(topic string) bool {
 	})
 }
 
+// validator rejects a produced record unless its value matches the schemas of all rules for its topic.
 type validator struct {
 	rules         []rule
 	maxValueBytes int

@@ -19,6 +19,8 @@ import (
 	"github.com/iggykafka/gateway/plugin/internal/validation"
 )
 
+// validator rejects a produced record unless its value matches the schema that the record names. If the registry is
+// unavailable, it makes the producer retry.
 type validator struct {
 	registry   *schemas.Registry
 	strategies []schemas.Strategy
@@ -66,8 +68,10 @@ func (v *validator) validate(ctx context.Context, call handler.Call, r *plugin.R
 	return validation.Reject(invalid(err))
 }
 
-// mayDescribe reports whether a producer may learn why a value is invalid. The reason can have names
-// from the value's schema. With a strategy that uses record names, that may be any schema in the registry.
+// mayDescribe reports whether a producer may learn why a value is invalid. The reason can reveal names from the
+// schema that the record refers to. With a strategy that uses record names, a producer can refer to any schema in the
+// registry. It then gets the reason only if it may read the registry's topic, or if the record names no schema other
+// than one of its own topic's.
 func (v *validator) mayDescribe(ctx context.Context, call handler.Call, from schemas.Origin, value, header []byte) bool {
 	return !slices.ContainsFunc(v.strategies, func(s schemas.Strategy) bool { return s != schemas.TopicName }) ||
 		call.AllowedUnaudited(ctx, kmsg.ACLOperationRead, kmsg.ACLResourceTypeTopic, schemas.StorageTopic) ||

@@ -14,31 +14,38 @@ import (
 )
 
 const (
-	// A check that costs up to smallCost, as that of any value of 4 KiB does, starts at once while such
-	// checks hold less than smallBytes.
+	// A check is small if it costs at most smallCost bytes, which is enough for any value of 4 KiB. Small checks
+	// start without waiting, as long as together they hold at most smallBytes.
 	smallCost  = 1280 << 10
 	smallBytes = 32 << 20
-	// totalBytes is for all other checks. The shares of one topic and of all slow connections are parts of it.
+	// All other checks share totalBytes. Of that, one topic may hold topicBytes, and all slow connections together
+	// may hold slowBytes.
 	totalBytes = 192 << 20
 	topicBytes = totalBytes / 2
 	slowBytes  = totalBytes / 4
 
-	// slowCheck is more than an ordinary value of any size takes.
+	// A check is slow if it takes longer than slowCheck, which the check of an ordinary value of any size does not.
 	slowCheck = 200 * time.Millisecond
 	// slowPeriod is how long a connection counts as slow after such a check.
 	slowPeriod   = 30 * time.Second
 	maxSlowPeers = 1000
 )
 
-// Memory bounds the bytes that the checks of values take at once. A check first waits for its share, and
-// only then for the total, so the queue of one topic or of slow connections never stands before the others.
+// Memory bounds the memory of the checks that run at once. A "check" is the validation of one record value, and its
+// "cost" is the bytes that it needs.
+//
+// A check first waits within the limit for slow connections, if that applies, then within its topic's limit, and only
+// then for the total. So the checks that queue up for one topic, or from slow connections, do not stand in front of
+// other checks.
 type Memory struct {
-	small       atomic.Int64
+	small       atomic.Int64 // bytes that small checks hold
 	total, slow *semaphore.Weighted
-	// minCost keeps a topic to two large checks for each CPU. More would only delay other requests.
+	// minCost is the least that is charged for a check that is not small. It limits a topic to two such checks for
+	// each CPU, because more would only delay other requests.
 	minCost   int64
 	slowUntil *lru.Cache[*handler.Peer, time.Time]
-	// topics shares the total among the topics. It cannot replace total, because a pool can be overdrawn.
+	// topics divides the memory among the topics. The semaphore total is needed too, because a workmem.Pool can grant
+	// more than its size.
 	topics *workmem.Pool[string]
 }
 
@@ -52,8 +59,9 @@ func NewMemory() *Memory {
 	}
 }
 
-// Check runs a check that takes cost bytes, and returns its error or that of ctx. A check that costs more
-// than a share takes all of that share. It must wait neither for I/O nor for the memory of requests.
+// Check reserves cost bytes and runs check. It returns the error of check, or that of ctx if the wait ends early. If
+// cost exceeds a limit, the check reserves all that the limit allows. check must wait neither for I/O nor for the
+// memory budget of requests.
 func (m *Memory) Check(ctx context.Context, peer *handler.Peer, topic string, cost int, check func() error) error {
 	bytes := int64(cost)
 	switch {
@@ -76,6 +84,8 @@ func (m *Memory) takeSmall(bytes int64) bool {
 	return true
 }
 
+// checkInTurn waits for memory within each limit, and runs check. If the check is slow, its connection counts as
+// slow.
 func (m *Memory) checkInTurn(ctx context.Context, peer *handler.Peer, topic string, bytes int64, check func() error) error {
 	if until, _ := m.slowUntil.Peek(peer); time.Now().Before(until) {
 		if err := m.slow.Acquire(ctx, min(bytes, slowBytes)); err != nil {
