@@ -131,8 +131,8 @@ func (r *resources) search(name string) (i int, found bool) {
 	return slices.BinarySearchFunc(r.prefixed, name, func(p *pattern, name string) int { return cmp.Compare(p.name, name) })
 }
 
-// link sets the nextShorter links after a prefix has been added or removed at position i. Only the
-// patterns that begin with it are affected, and they follow there.
+// link updates the nextShorter links after the pattern named prefix has been added or removed at position i. Only the
+// patterns that begin with prefix are affected. The list is sorted, so they are adjacent, from position i on.
 func (r *resources) link(i int, prefix string) {
 	for ; i < len(r.prefixed) && strings.HasPrefix(r.prefixed[i].name, prefix); i++ {
 		p := r.prefixed[i]

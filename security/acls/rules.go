@@ -49,9 +49,10 @@ type sets struct {
 
 // hostACLs holds the ACLs of one pattern, principal and host.
 type hostACLs struct {
-	// allows and denies have one bit for each ACL, that of its operation.
+	// allows and denies record which ACLs exist: each ACL sets the bit of its operation. The embedded sets are
+	// derived from them, by expanding ALL and adding the implied operations.
 	allows, denies operationSet
-	sets           // their effect
+	sets
 }
 
 // set adds or removes an ACL.

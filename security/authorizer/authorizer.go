@@ -52,8 +52,9 @@ func (a withSuperUsers) AuthorizeAny(ctx context.Context, who security.Requester
 	return a.users[who.Principal] || a.Authorizer.AuthorizeAny(ctx, who, op, on)
 }
 
-// withReplicaState lets only those who have ALTER on the cluster write to a replica's state topic.
-// Its records can stop the replica, and make it delete users and ACLs, which WRITE on * must not allow.
+// withReplicaState protects the topic in which a replica keeps its state: writing to that topic also requires ALTER
+// on the cluster. Records in it can stop the replica, or make it delete users and ACLs. WRITE on all topics must not
+// be enough for that.
 type withReplicaState struct {
 	topic security.Resource
 	security.Authorizer

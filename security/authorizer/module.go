@@ -38,8 +38,9 @@ type results struct {
 // the validation of the configuration.
 func validValues(p params) choice.Out { return key.Tell(p.Candidates) }
 
-// credentialPolicy says who may read the users' credentials. Without an authorizer, anyone can alter
-// any user, so a replica must not take one for a super user.
+// credentialPolicy lists the principals that may export the users' credentials, and the super users that an export
+// names. A replica changes one of its own super users only if that is a super user here too. Without an authorizer,
+// anyone can alter any user here, so the export then names no super users.
 func credentialPolicy(c Config, selected security.Authorizer) mirror.CredentialPolicy {
 	if selected == nil {
 		c.SuperUsers = nil

@@ -19,7 +19,7 @@
 // or CacheTime has passed. A deleted or inactive user can likewise authenticate for up to CacheTime.
 // Connections that are already open stay open; sasl.max_reauth limits for how long.
 //
-// Beyond sasl.iggy.login_rate and sasl.iggy.max_logins, eight checks can wait, and other clients are
+// When sasl.iggy.login_rate or sasl.iggy.max_logins is reached, eight more checks can wait, and further clients are
 // disconnected. Every rejection takes at least 250 ms, because Iggy's response time would reveal whether a user
 // exists. While Iggy is unreachable, cached passwords still work.
 package iggyusers

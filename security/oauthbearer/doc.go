@@ -12,7 +12,8 @@
 // client replies, and only then does authentication fail. A malformed message, or an authorization
 // ID that is not the token's user, fails at once.
 //
-// An unknown key triggers a fetch of the key set at most every 10 s, and logins wait for it. A token without a
-// kid has an unknown key if no loaded key verifies it. While the issuer is unreachable, such a login is
-// disconnected, so that the client retries. Invalid keys, and the parameters x5c, x5t and x5u, are ignored.
+// If a token's signing key is unknown, the gateway reloads the key set, at most every 10 s, and the authentication
+// waits for that. For a token without a key ID (kid), the key counts as unknown if no loaded key verifies the token.
+// If the key is unknown while the issuer is unreachable, the client is disconnected, so that it retries. Invalid keys
+// in the set, and the key parameters x5c, x5t and x5u, are ignored.
 package oauthbearer

@@ -159,8 +159,9 @@ func (k *Keys) watch(ctx context.Context) {
 	}
 }
 
-// sleep waits between two background reloads. It ends early if a reload that a token has caused
-// fails meanwhile. Otherwise that failure would stay in the metric, unlogged, for the whole pause.
+// sleep waits between two background reloads. Meanwhile, a token with an unknown key may trigger a reload. If that
+// reload fails, sleep ends early. Otherwise the metric would show a failure for the rest of the pause, although
+// nothing was logged.
 func (k *Keys) sleep(ctx context.Context, pause time.Duration) error {
 	for pause > minReloadInterval && !k.failed() {
 		pause -= minReloadInterval
@@ -224,8 +225,9 @@ func (k *Keys) mayBeStale() bool { return k.failed() || k.empty() }
 // failed reports whether the last load failed.
 func (k *Keys) failed() bool { return k.failure.Load() != nil }
 
-// missing is a problem.Condition, which holds while no token can be verified. A failed refresh is
-// no such problem, because the previous keys stay in use.
+// missing is a problem.Condition for the gateway's health. It reports a problem while loading fails and there are no
+// keys, so that no token can be verified. A failed refresh alone is not reported, because the previous keys stay in
+// use.
 func (k *Keys) missing() (problem.Cause, bool) {
 	failure := k.failure.Load()
 	if failure == nil || !k.empty() {

@@ -9,12 +9,15 @@
 // As in Kafka, a client cannot act as another user: the authorization ID must
 // be empty or equal to the user name. Error messages are the same as Kafka's.
 //
-// Successful checks are cached for 10,000 users, as an HMAC under a key that exists only in memory. An entry
-// lasts until the credential changes.
+// The source "scram" caches the correct passwords of up to 10,000 users, each as an HMAC under a key that exists only
+// in memory. An entry lasts until the credential changes.
 //
 // # Custom password sources
 //
 // Implement [Passwords], and wrap it with [New] to test it. To report an outage, return any error other than
-// [ErrWrong]. A source that accepts cached passwords meanwhile wraps sasl.ErrCacheMismatch in the error for any
-// other password of a cached user, so that the failure limit applies.
+// [ErrWrong].
+//
+// A source may keep accepting cached passwords during an outage. If a client then sends a different password for a
+// cached user, the error must wrap sasl.ErrCacheMismatch. That makes the attempt count toward the limit on failed
+// authentications.
 package plain

@@ -45,12 +45,18 @@
 //
 // # Charges
 //
-// A client may use ten seconds' worth of a quota in a burst, or eleven of controller_mutation_rate, which one
-// request may overdraw. The delay for a byte quota is not capped. Authentication, time spent waiting and a
-// Fetch that is refused for its quota are not charged. Nor is the time that Produce, Fetch, commits,
-// transactions and share groups spend in the store, which includes any recompression.
+// With the default windows, an idle client may use ten seconds' worth of a quota in one burst. For
+// controller_mutation_rate, the burst is eleven seconds' worth, and a single request may take more than is left. The
+// throttle time for a byte quota is not capped.
 //
-// Unlike in Kafka, an ip entity cannot be a host name, usage from before a quota was set does not count, a
-// connection beyond its rate is closed at once, and a client whose quota prevents an auto-creation is also
-// throttled.
+// Quotas do not count authentication, the time that a request spends waiting, or a Fetch response that is withheld
+// because of the quota. Nor do they count the time that Produce, Fetch, commits, transactions and share groups spend
+// in the store, which includes any recompression.
+//
+// These rules differ from Kafka's:
+//
+//   - An ip entity cannot be a host name.
+//   - Usage from before a quota was set does not count.
+//   - A connection that exceeds the connection rate is closed at once.
+//   - A client whose quota prevents the automatic creation of a topic is also throttled.
 package quotas

@@ -18,6 +18,7 @@
 // with a salt derived from the name, and fails as it would for a wrong
 // password.
 //
-// Names are normalized with SASLprep, and a name that this would change cannot authenticate. The salt of an
-// unknown user also depends on a stored secret, and comes with the most common iteration count.
+// That salt also depends on a stored secret, and is sent with the most common iteration count of the real users.
+//
+// User names are normalized with SASLprep. A user whose stored name SASLprep would change cannot authenticate.
 package scram

@@ -24,8 +24,9 @@
 // about unsafe file modes, and about a certificate that has no host names, is not valid yet or is not for
 // servers. A client CA gets expiry warnings unless the file also holds its renewal.
 //
-// An expired CA certificate that clients may not need, such as a cross-signature, only causes a warning. A
-// principal mapping rule must match the whole subject, in which an attribute without an RFC 2253 keyword
-// appears as its OID and a hexadecimal value. The first matching rule applies. Patterns are RE2, so lookarounds
-// and backreferences prevent startup.
+// An expired CA certificate that clients may not need, such as a cross-signature, only causes a warning.
+//
+// The first principal mapping rule that matches the whole subject applies. In the subject, an attribute without an
+// RFC 2253 keyword appears as its OID and a hexadecimal value. Patterns are RE2, so lookarounds and backreferences
+// prevent startup.
 package ssl
