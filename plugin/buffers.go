@@ -33,6 +33,12 @@ type buffers struct {
 
 func (b *buffers) cost() int64 { return b.rewriterCost + b.recordCost }
 
+// fitPool reports whether the buffers are small enough to be kept in the pool of a size class.
+func (b *buffers) fitPool(class int) bool {
+	largestRecord := max(b.recordCost, int64(b.encoded.Bytes()))
+	return b.cost() <= 1<<class && largestRecord <= maxPooledRecord
+}
+
 // idleBuffers has a pool for each size class.
 var idleBuffers [maxClass + 1]idlePool
 

@@ -101,8 +101,9 @@ func (e *editor) edit(
 		}
 		return 0, filterError{fmt.Errorf("filter topic %q, partition %d: %w", topic, partition, err)}
 	})
-	_, ofFilter := errors.AsType[filterError](err)
-	if !ofFilter && (errors.Is(err, record.ErrInvalid) || errors.Is(err, record.ErrCorrupt) || errors.Is(err, record.ErrTooLong)) {
+	_, fromFilter := errors.AsType[filterError](err)
+	isBatchError := errors.Is(err, record.ErrInvalid) || errors.Is(err, record.ErrCorrupt) || errors.Is(err, record.ErrTooLong)
+	if isBatchError && !fromFilter {
 		return nil, badBatch{err}
 	}
 	if e.marksGaps && out != nil {

@@ -92,7 +92,8 @@ func (r *fetchRun) filterTopic(ctx context.Context, t *kmsg.FetchResponseTopic) 
 				return err
 			}
 		case r.spare < 0: // an earlier partition has grown into this one's space
-			r.spare, p.RecordBatches = r.spare+len(p.RecordBatches), []byte{}
+			r.spare += len(p.RecordBatches)
+			p.RecordBatches = []byte{}
 		}
 		r.hasRecords = r.hasRecords || len(p.RecordBatches) > 0
 	}
@@ -154,22 +155,11 @@ func (r *fetchRun) filterPartition(ctx context.Context, topic string, t *kmsg.Fe
 		} else if !batch.Control() {
 			edited, err = r.editor.edit(ctx, topic, p.Partition, batch, func(int32, error) { r.rejected.fetch.Inc() })
 		}
-		if bad, ok := errors.AsType[badBatch](err); ok {
-			if len(out.records) == 0 { // otherwise the next fetch starts at this batch
-				r.warn(topic, p.Partition, batch.BaseOffset, bad)
-				cause.Note(ctx, fmt.Errorf("plugin %s cannot filter a stored batch: %w", r.plugin, bad))
-				p.ErrorCode = kerr.CorruptMessage.Code
-			}
-			break
-		}
-		if unread, ok := errors.AsType[unreadOriginal](err); ok {
-			if len(out.records) == 0 {
-				p.ErrorCode = errcode.ForFetch(unread.error)
-			}
-			break
-		}
 		if err != nil {
-			return err
+			if fatal := r.stopAt(ctx, topic, p, batch, len(out.records) > 0, err); fatal != nil {
+				return fatal
+			}
+			break
 		}
 		// An inner filter may have put gap markers after this batch. Keep or cut them together with the batch,
 		// because the batch alone may end before the fetch offset.
@@ -193,6 +183,8 @@ func (r *fetchRun) filterPartition(ctx context.Context, topic string, t *kmsg.Fe
 		}
 		rest = after
 	}
+	// The editor adds no gap markers in older versions. If filtering has left no record from the fetch offset on,
+	// gapmarker.For returns what takes the consumer past those offsets instead.
 	if listed && out.copied && !gapmarker.Usable(r.req.Version) {
 		if gap := gapmarker.For(ctx, r.req.Version, out.records, asked.FetchOffset); gap != nil && len(gap) <= limit {
 			out.records = gap
@@ -200,6 +192,27 @@ func (r *fetchRun) filterPartition(ctx context.Context, topic string, t *kmsg.Fe
 	}
 	r.spare -= len(out.records) - len(stored)
 	p.RecordBatches = out.records
+	return nil
+}
+
+// stopAt handles the error of a batch that could not be filtered. If the error must close the connection, stopAt
+// only returns it. hasEarlier reports whether the response has earlier batches of the partition.
+func (r *fetchRun) stopAt(
+	ctx context.Context, topic string, p *kmsg.FetchResponseTopicPartition, batch record.Batch, hasEarlier bool, err error,
+) error {
+	bad, isBad := errors.AsType[badBatch](err)
+	unread, isUnread := errors.AsType[unreadOriginal](err)
+	switch {
+	case !isBad && !isUnread:
+		return err
+	case hasEarlier: // the consumer gets those first, and its next fetch starts at this batch
+	case isBad:
+		r.warn(topic, p.Partition, batch.BaseOffset, bad)
+		cause.Note(ctx, fmt.Errorf("plugin %s cannot filter a stored batch: %w", r.plugin, bad))
+		p.ErrorCode = kerr.CorruptMessage.Code
+	case isUnread:
+		p.ErrorCode = errcode.ForFetch(unread.error)
+	}
 	return nil
 }
 
@@ -239,7 +252,9 @@ func (o *output) add(ctx context.Context, call handler.Call, original, edited []
 		// Do not wait with ElasticMemory.AwaitBuffer. It would release the handler's buffer, which holds o.stored.
 		reserved, err := call.ElasticMemory().TryReserve(ctx, int64(capacity))
 		if err == nil && !reserved && first {
-			capacity, reserved, err = size, true, call.Reserve(ctx, int64(size))
+			capacity = size
+			err = call.Reserve(ctx, int64(size))
+			reserved = true
 		}
 		if err != nil || !reserved {
 			return false, err

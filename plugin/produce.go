@@ -69,7 +69,9 @@ func (f *filter) produce(
 	}
 	// With acks=0 there is no response, and a failure closes the connection. Give the filter's reason for that,
 	// instead of the handler's complaint about missing records.
-	if _, refused := errors.AsType[*handler.Refusal](err); refused || err == nil && resp == nil {
+	_, refused := errors.AsType[*handler.Refusal](err)
+	noResponse := err == nil && resp == nil
+	if refused || noResponse {
 		for _, failed := range failures { // one reason is enough to close the connection
 			return nil, &handler.Refusal{Err: fmt.Errorf("produce with acks=0: %s", failed.message)}
 		}

@@ -151,7 +151,7 @@ func (w *workspace) timeInUse() time.Duration {
 // close returns the reserved memory, and pools the buffers unless they have grown too large. The workspace can be
 // used again afterwards.
 func (w *workspace) close() {
-	if b := w.buffers; b != nil && b.cost() <= 1<<w.class && max(b.recordCost, int64(b.encoded.Bytes())) <= maxPooledRecord {
+	if b := w.buffers; b != nil && b.fitPool(w.class) {
 		b.rewriter.Reserve = nil
 		clear(b.headers[:cap(b.headers)])
 		idleBuffers[w.class].put(b)

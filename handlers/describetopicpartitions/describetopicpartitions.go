@@ -98,8 +98,12 @@ func names(req *kmsg.DescribeTopicPartitionsRequest) iter.Seq[string] {
 // validCursor reports whether the request has no cursor, or one that is a valid start for a page.
 func validCursor(req *kmsg.DescribeTopicPartitionsRequest) bool {
 	c := req.Cursor
-	return c == nil || c.Partition >= 0 && (len(req.Topics) == 0 ||
-		slices.ContainsFunc(req.Topics, func(t kmsg.DescribeTopicPartitionsRequestTopic) bool { return t.Topic == c.Topic }))
+	if c == nil {
+		return true
+	}
+	isCursorTopic := func(t kmsg.DescribeTopicPartitionsRequestTopic) bool { return t.Topic == c.Topic }
+	asksForAll := len(req.Topics) == 0
+	return c.Partition >= 0 && (asksForAll || slices.ContainsFunc(req.Topics, isCursorTopic))
 }
 
 // page is a response that is being filled.

@@ -117,7 +117,8 @@ func (f fetcher) fetch(ctx context.Context, call handler.Call, req *kmsg.FetchRe
 		fs.plan()
 		fs.resolve(ctx, 0) // from index 0, so for all entries
 	}
-	if resp, err = fs.serve(ctx); slot != nil && err == nil && resp.ErrorCode == 0 {
+	resp, err = fs.serve(ctx)
+	if slot != nil && err == nil && resp.ErrorCode == 0 {
 		resp.SessionID = slot.id
 	}
 	return resp, err

@@ -104,8 +104,10 @@ func (fs *fetchState) updateSession(incremental bool) {
 		if len(e.records) > 0 {
 			s.moveToEnd(p) // read it last next time, so that no partition starves
 		}
-		if !incremental || e.code != 0 || e.diverging != nil || len(e.records) > 0 || current != p.known {
-			p.known, s.reported = current, append(s.reported, p)
+		hasNews := e.code != 0 || e.diverging != nil || len(e.records) > 0 || current != p.known
+		if hasNews || !incremental {
+			p.known = current
+			s.reported = append(s.reported, p)
 			kept = append(kept, *e)
 		}
 	}

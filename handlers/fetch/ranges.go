@@ -19,7 +19,8 @@ func (fs *fetchState) tryFileRange(ctx context.Context, r *partitionRead) {
 	// The request's memory account may also be a Sink, which holds ranges until the response is
 	// sent. Its Attach method takes over a range and returns the placeholder.
 	sink, ok := fs.call.Memory.(filerange.Sink)
-	if fs.ranges == nil || !ok || !sink.AcceptsRanges() || fs.readCommitted && len(e.stable.Aborted) > 0 {
+	mustInspect := fs.readCommitted && len(e.stable.Aborted) > 0
+	if fs.ranges == nil || !ok || !sink.AcceptsRanges() || mustInspect {
 		return
 	}
 	batches, ok := fs.ranges(ctx, e.partition, r.request.Offset, r.request.MaxBytes)

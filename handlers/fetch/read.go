@@ -34,12 +34,15 @@ func (fs *fetchState) read(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	for firstBatchSize := 0; ; {
+	firstBatchSize := 0 // known once an attempt has found a first batch that does not fit
+	for {
 		s := space{memory: memory, buf: buf, left: fs.maxBytes, noRecords: true, firstBatchSize: firstBatchSize}
-		if firstBatchSize, err = fs.fill(ctx, s); firstBatchSize == 0 {
+		firstBatchSize, err = fs.fill(ctx, s)
+		if firstBatchSize == 0 {
 			return err
 		}
-		if buf, err = memory.AwaitBuffer(ctx, firstBatchSize); buf == nil {
+		buf, err = memory.AwaitBuffer(ctx, firstBatchSize)
+		if buf == nil {
 			return err
 		}
 	}
@@ -70,8 +73,16 @@ func (s *space) nextRead(e *entry) (backend.Read, bool) {
 	return r, e.code == 0 && e.available > 0 && (n > 0 || s.noRecords)
 }
 
+// full reports whether the response can take no more records. It can always take a first batch.
+func (s *space) full() bool { return !s.noRecords && min(s.left, len(s.buf)) <= 0 }
+
 // take records that n bytes of records were added to the response.
-func (s *space) take(n int) { s.left, s.noRecords = max(0, s.left-n), s.noRecords && n == 0 }
+func (s *space) take(n int) {
+	s.left = max(0, s.left-n)
+	if n != 0 {
+		s.noRecords = false
+	}
+}
 
 // partitionRead is one read of a partition, with its result.
 type partitionRead struct {
@@ -102,7 +113,8 @@ func (fs *fetchState) fill(ctx context.Context, s space) (needed int, err error)
 	// Read concurrently if the store supports it. Continue one by one with the remaining entries
 	// only if the concurrent reads found no records.
 	if fs.maxReaders > 1 && len(entries) > 1 {
-		if entries, needed, err = fs.fillConcurrently(ctx, &s); needed > 0 || err != nil || !s.noRecords {
+		entries, needed, err = fs.fillConcurrently(ctx, &s)
+		if needed > 0 || err != nil || !s.noRecords {
 			return needed, err
 		}
 	}
@@ -137,11 +149,14 @@ func (fs *fetchState) fillConcurrently(ctx context.Context, s *space) (rest []en
 	rest = fs.entries
 	// undivided is a copy of s that tracks the space not yet given to an entry. s itself changes
 	// only below, when the actual sizes are known.
-	for undivided := *s; len(rest) > 0 && (undivided.noRecords || min(undivided.left, len(undivided.buf)) > 0); rest = rest[1:] {
+	undivided := *s
+	for ; len(rest) > 0 && !undivided.full(); rest = rest[1:] {
 		if request, ok := undivided.nextRead(&rest[0]); ok {
 			reads = append(reads, partitionRead{entry: &rest[0], request: request})
 			fs.tryFileRange(ctx, &reads[len(reads)-1])
-			undivided.buf, undivided.left, undivided.noRecords = undivided.buf[request.MaxBytes:], undivided.left-request.MaxBytes, false
+			undivided.buf = undivided.buf[request.MaxBytes:]
+			undivided.left -= request.MaxBytes
+			undivided.noRecords = false
 		}
 	}
 	logs := fs.store

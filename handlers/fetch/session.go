@@ -210,7 +210,9 @@ func (s *session) unwatchAll() { s.eachPartition((*sessionPartition).unwatch) }
 // have reloaded the partition, in which case the old watch never fires again. callbacks is nil if
 // the backend cannot report changes through a callback.
 func (s *session) watch(p *sessionPartition, id backend.Partition, logs backend.Logs, callbacks backend.WatchCallbacks) bool {
-	if fired := p.fired.Swap(false); callbacks == nil || p.watchDeclined || p.stopWatch != nil && !fired {
+	fired := p.fired.Swap(false)
+	stillWatched := p.stopWatch != nil && !fired
+	if callbacks == nil || p.watchDeclined || stillWatched {
 		return false
 	}
 	// grown is the channel on which the backend would signal that the partition has changed.

@@ -40,7 +40,8 @@ func split(ctx context.Context, memory handler.ElasticMemory, batch []byte, offs
 			return record.Removed, nil
 		}
 		isFirstKept := size == 0
-		if size += record.RecordSize(r); !isFirstKept && size > limit {
+		size += record.RecordSize(r)
+		if !isFirstKept && size > limit {
 			return record.Removed, nil
 		}
 		return record.Unchanged, nil

@@ -68,7 +68,9 @@ func (s server) namedTopics(ctx context.Context, call handler.Call, req *kmsg.Me
 func wellFormed(req *kmsg.MetadataRequest) bool {
 	for i := range req.Topics {
 		t := &req.Topics[i]
-		if req.Version < 12 && t.TopicID != noID || t.Topic == nil && t.TopicID == noID {
+		idTooEarly := req.Version < 12 && t.TopicID != noID
+		unidentified := t.Topic == nil && t.TopicID == noID
+		if idTooEarly || unidentified {
 			return false
 		}
 	}
@@ -163,7 +165,8 @@ func (s server) create(ctx context.Context, name *string, c *creation) entry {
 	if s.pending.Has(*name) {
 		return notReady(name)
 	}
-	if c.newPartitions += int64(s.cfg.DefaultPartitions); c.newPartitions > int64(s.cfg.MaxNewPartitions) {
+	c.newPartitions += int64(s.cfg.DefaultPartitions)
+	if c.newPartitions > int64(s.cfg.MaxNewPartitions) {
 		return refused(kerr.PolicyViolation.Code)
 	}
 	colliding, err := c.collisions.Find(ctx, *name)

@@ -45,9 +45,9 @@ type checker struct {
 	errorsLeft int   // how many more invalid records the response may list
 	reserved   int64 // bytes that the request has reserved for decompression
 
-	// copyLimit is the largest size that a batch may have after the store has recompressed it, so that it can still
-	// be fetched. It is 0 if no batch of the request needs recompression.
-	copyLimit int
+	// recompressLimit is the largest size that a batch may have after the store has recompressed it, so that it can
+	// still be fetched. It is 0 if no batch of the request needs recompression.
+	recompressLimit int
 
 	// txnDenial, unless empty, is why the request may not use a transaction. It applies to
 	// every partition.
@@ -100,8 +100,10 @@ func (c *checker) check(ctx context.Context, e *entry) (record.Batch, error) {
 	if !config.LogAppendTime && (maxTimestamp != batch.MaxTimestamp || batch.LogAppendTime()) {
 		batch.SetCreateTime(maxTimestamp)
 	}
-	if recompress.Needed(&batch, &config) && (c.copyLimit == 0 || c.maxFetchable() < c.copyLimit) {
-		c.copyLimit = c.maxFetchable()
+	if recompress.Needed(&batch, &config) {
+		if limit := c.maxFetchable(); c.recompressLimit == 0 || limit < c.recompressLimit {
+			c.recompressLimit = limit
+		}
 	}
 	return batch, nil
 }

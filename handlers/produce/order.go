@@ -241,7 +241,8 @@ func (o order) recordResult(b *sentBatch, code int16, on requests.Connection) bo
 			}
 		}
 	})
-	return recorded || !retriable(code) && code != kerr.OutOfOrderSequenceNumber.Code
+	willBeResent := retriable(code) || code == kerr.OutOfOrderSequenceNumber.Code
+	return recorded || !willBeResent
 }
 
 // producerErrors are the error codes that concern a producer's state, and not the contents of its
@@ -299,9 +300,10 @@ func (o order) enforce(ctx context.Context, call handler.Call, req *kmsg.Produce
 		keyIn := func(scope uint64) sequenceKey { return sequenceKey{scope, e.index, e.batch.ProducerID} }
 		scopes := append([]uint64{o.scope(call.Principal, e.topic.Topic, e.topic.TopicID)},
 			renamed[renamedBatchID{e.index, e.batch.ProducerID, spanOf(e.batch)}]...)
-		if anyRefusals && slices.ContainsFunc(scopes, func(scope uint64) bool {
+		connectionAbandoned := func(scope uint64) bool { // invariant 4
 			return o.refusals.get(keyIn(scope)).rejected.rulesOut(e.batch.ProducerEpoch, requests.ConnectionOf(ctx))
-		}) {
+		}
+		if anyRefusals && slices.ContainsFunc(scopes, connectionAbandoned) {
 			return &handler.Refusal{Err: errSuperseded}
 		}
 		// call.Overlap is nil unless several requests of the connection may be in progress. Its
@@ -345,7 +347,8 @@ func (o order) originalScopes(ctx context.Context, principal security.Principal,
 		// for different topics can have the same renamedBatchID, although that is rare, so an ID
 		// has a list of scopes. The length of that list is limited, to bound the work for one
 		// request.
-		if id := (renamedBatchID{b.key.partition, b.key.producerID, b.span}); !present[b.key.scope] && len(scopes[id]) < maxOriginalScopes {
+		id := renamedBatchID{b.key.partition, b.key.producerID, b.span}
+		if !present[b.key.scope] && len(scopes[id]) < maxOriginalScopes {
 			scopes[id] = append(scopes[id], b.key.scope)
 		}
 	}

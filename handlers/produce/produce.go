@@ -177,8 +177,8 @@ func (s server) produce(ctx context.Context, call handler.Call, req *kmsg.Produc
 		// Let the connection's next request start as soon as the store has queued these batches.
 		ctx = s.order.withYield(ctx, &call, req)
 	}
-	if c.copyLimit > 0 {
-		ctx = recompress.WithFetchLimit(ctx, c.copyLimit)
+	if c.recompressLimit > 0 {
+		ctx = recompress.WithFetchLimit(ctx, c.recompressLimit)
 	}
 	s.append(ctx, req.Version, set.entries)
 	inStore.End()
@@ -221,7 +221,8 @@ func (s server) append(ctx context.Context, version int16, entries []entry) {
 			// The store forgets its permission for a transactional append (backend.Guard) when the
 			// partition moves or is reloaded. That is not the producer's mistake, so return a
 			// retriable error instead of the fatal INVALID_TXN_STATE.
-			if err := e.appended.Err; errors.Is(err, backend.ErrInvalidTxnState) && (errors.Is(err, backend.ErrUnavailable) || s.leaderChanged(e)) {
+			guardInvalid := errors.Is(e.appended.Err, backend.ErrInvalidTxnState)
+			if guardInvalid && (errors.Is(e.appended.Err, backend.ErrUnavailable) || s.leaderChanged(e)) {
 				e.appended.Err = backend.ErrNotLeader
 			}
 			e.code = topicCode(version, e.appended.Err, errcode.ForPartition(e.appended.Err))
@@ -360,15 +361,20 @@ func (set *partitionSet) firstFailure() error {
 	for i := range set.entries {
 		switch e := &set.entries[i]; {
 		case e.code == 0:
-		// Any client can send to the wrong gateway or to a read-only mirror, so those are not
-		// server errors.
-		case slices.Contains(serverErrors, e.code) && !errors.Is(e.appended.Err, backend.ErrNotLeader) && !errors.Is(e.appended.Err, backend.ErrMirror):
+		case e.hasServerError():
 			return e.failure()
 		case refusal == nil:
 			refusal = &handler.Refusal{Err: e.failure()}
 		}
 	}
 	return refusal
+}
+
+// hasServerError reports whether an entry has failed because of a server problem. Any client can send to the wrong
+// gateway or to a read-only mirror, so those failures do not count.
+func (e *entry) hasServerError() bool {
+	misdirected := errors.Is(e.appended.Err, backend.ErrNotLeader) || errors.Is(e.appended.Err, backend.ErrMirror)
+	return slices.Contains(serverErrors, e.code) && !misdirected
 }
 
 // failure returns an entry's error code as a Go error that names the topic and the partition.

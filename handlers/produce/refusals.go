@@ -123,7 +123,8 @@ func (f *failedBatches) markStored(s span) {
 // markRejected records that the batch s got a non-retriable error on a connection. It keeps an earlier rejection that
 // has a later epoch, or the same epoch and a newer connection.
 func (f *failedBatches) markRejected(s span, on requests.Connection, now time.Time) {
-	if on > 0 && (s.epoch > f.rejected.epoch || s.epoch == f.rejected.epoch && on >= f.rejected.on) {
+	isLatest := s.epoch > f.rejected.epoch || (s.epoch == f.rejected.epoch && on >= f.rejected.on)
+	if on > 0 && isLatest {
 		f.rejected = rejection{refusal{s, now}, on}
 	}
 }
@@ -131,7 +132,8 @@ func (f *failedBatches) markRejected(s span, on requests.Connection, now time.Ti
 // mustRetry records that the batch s got a retriable error. It becomes f.firstRefused unless an
 // earlier batch, or one of a later epoch, is already waiting for its retry.
 func (f *failedBatches) mustRetry(s span, now time.Time) {
-	if !f.firstRefused.exists() || s.epoch >= f.firstRefused.epoch && !s.after(f.firstRefused.span) {
+	comesFirst := s.epoch >= f.firstRefused.epoch && !s.after(f.firstRefused.span)
+	if !f.firstRefused.exists() || comesFirst {
 		f.firstRefused, f.postponed = refusal{s, now}, s
 	} else if f.postponed.after(s) {
 		// Move postponed back to s, so that the batches after s can be postponed again. They may
@@ -172,8 +174,10 @@ func (f *failedBatches) abandon(s span) {
 func (f *failedBatches) markSkippable(s span, now time.Time) {
 	// s may already be the last batch of the range, because a result can be recorded twice: by the
 	// handler, and again after middleware has run (order.observe).
-	if old := f.skippable; old.exists() && (s.follows(old.span) || s.after(old.span) && s.last == old.last) {
-		s.first = f.skippable.first
+	old := f.skippable
+	isLastBatch := s.after(old.span) && s.last == old.last
+	if old.exists() && (s.follows(old.span) || isLastBatch) {
+		s.first = old.first
 	}
 	f.skippable = refusal{s, now}
 }
@@ -252,7 +256,8 @@ func (r *refusals) remove(key sequenceKey) {
 		return
 	}
 	delete(r.entries, key)
-	if r.counts[key.producerID]--; r.counts[key.producerID] == 0 {
+	r.counts[key.producerID]--
+	if r.counts[key.producerID] == 0 {
 		delete(r.counts, key.producerID)
 	}
 }

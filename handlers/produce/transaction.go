@@ -76,9 +76,10 @@ func (t transactions) admit(ctx context.Context, req *kmsg.ProduceRequest, entri
 		case sender != producer:
 			e.fail(kerr.InvalidProducerIDMapping, "The transactional batches of a request must have the same producer ID and epoch.")
 		default:
+			t.acquireGuard(ctx, req.Version, e)
 			// e.guard.Open means that the transaction is already open in the partition, so the
 			// coordinator need not be asked.
-			if t.acquireGuard(ctx, req.Version, e); e.code == 0 && !e.guard.Open {
+			if e.code == 0 && !e.guard.Open {
 				unverified = append(unverified, e)
 			}
 		}

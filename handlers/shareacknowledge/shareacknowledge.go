@@ -73,9 +73,10 @@ func (a acknowledger) acknowledge(ctx context.Context, call handler.Call, req *k
 		topic := kmsg.ShareAcknowledgeResponseTopic{TopicID: t.TopicID}
 		for _, p := range t.Partitions {
 			result := kmsg.ShareAcknowledgeResponseTopicPartition{Partition: p.Partition}
+			result.ErrorCode, result.ErrorMessage = shareapi.Code(pending[0].Wait(ctx))
 			// After an error about leadership, the leader is unknown (−1) unless addLeaderHints finds
 			// it.
-			if result.ErrorCode, result.ErrorMessage = shareapi.Code(pending[0].Wait(ctx)); shareapi.NeedsLeader(result.ErrorCode) {
+			if shareapi.NeedsLeader(result.ErrorCode) {
 				result.CurrentLeader.LeaderID, result.CurrentLeader.LeaderEpoch = -1, -1
 			}
 			topic.Partitions, pending = append(topic.Partitions, result), pending[1:]

@@ -62,6 +62,9 @@ type withReplicaState struct {
 
 // Authorize implements security.Authorizer.
 func (a withReplicaState) Authorize(ctx context.Context, who security.Requester, op kmsg.ACLOperation, on security.Resource) bool {
-	return a.Authorizer.Authorize(ctx, who, op, on) &&
-		(op != kmsg.ACLOperationWrite || on != a.topic || a.Authorizer.Authorize(ctx, who, kmsg.ACLOperationAlter, security.Cluster))
+	if !a.Authorizer.Authorize(ctx, who, op, on) {
+		return false
+	}
+	writesState := op == kmsg.ACLOperationWrite && on == a.topic
+	return !writesState || a.Authorizer.Authorize(ctx, who, kmsg.ACLOperationAlter, security.Cluster)
 }

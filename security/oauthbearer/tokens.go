@@ -129,7 +129,8 @@ func (t *Tokens) parse(ctx context.Context, token string, tokenClaims jwt.MapCla
 	// Reload the keys, and try again if they were replaced. For a token that names its key,
 	// Keys.KeyRead has already done that.
 	if lacksKeyID && keyUnknown(err) {
-		if t.keys.reloadIfDue(ctx); t.keys.loads.Load() != loadsBefore {
+		t.keys.reloadIfDue(ctx)
+		if t.keys.loads.Load() != loadsBefore {
 			parsed, err = t.parser.ParseWithClaims(token, tokenClaims, keyOf)
 		}
 	}
@@ -157,7 +158,11 @@ func (t *Tokens) keysFor(ctx context.Context, token *jwt.Token) (set jwt.Verific
 	all, err := t.keys.KeyReadAll(ctx)
 	// Keep the keys whose ID, use and algorithm fit the token. An absent use or algorithm fits any.
 	for _, key := range all {
-		if k := key.Marshal(); (!hasKeyID || k.KID == id) && (k.USE == "" || k.USE == jwkset.UseSig) && (k.ALG == "" || k.ALG.String() == token.Method.Alg()) {
+		k := key.Marshal()
+		idFits := !hasKeyID || k.KID == id
+		useFits := k.USE == "" || k.USE == jwkset.UseSig
+		algorithmFits := k.ALG == "" || k.ALG.String() == token.Method.Alg()
+		if idFits && useFits && algorithmFits {
 			set.Keys = append(set.Keys, key.Key())
 		}
 	}
