@@ -19,9 +19,9 @@
 // Plugins stack in the order of the program's list. The first one is the outermost: it sees a
 // request first and its response last. If several gateways are active, run the same plugins on all.
 //
-// An error or a panic in a [Middleware] or a [Filter] closes the connection of that
-// request, and the log names the plugin. The exception is a filter's [Reject]. To send a
-// Kafka error from middleware, put its code into the response, or return an [ErrorResponse].
+// An error or a panic in a [Middleware] or a [Filter] closes the connection of that request, and the log names the
+// plugin. The exceptions are a filter's [Reject] and, on produce, its [Retry]. To send a Kafka error from middleware,
+// put its code into the response, or return an [ErrorResponse].
 //
 // Plugins are called concurrently for different connections, and for one request at a
 // time on each connection unless they have the part [Concurrent].

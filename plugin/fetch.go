@@ -56,7 +56,7 @@ type fetchRun struct {
 	// The fields below are set at the first filtered topic.
 	editor *editor
 	// spare is how many bytes the response may still grow. It becomes negative if the first batch, which is sent
-	// whatever its size, grows by more. Later partitions are then dropped until the response fits again.
+	// whatever its size, grows by more. Later partitions then lose batches until the response fits again.
 	spare int
 	asked map[partitionKey]*kmsg.FetchRequestTopicPartition
 }
