@@ -21,9 +21,9 @@ import (
 	"github.com/iggykafka/gateway/internal/storage/format"
 )
 
-// This file implements backend.Backend. Each method makes one of three checks, and then delegates. serving checks that
-// the store is open, leading also confirms the lease, and owning also requires that this gateway holds the journal.
-// store.go has all three.
+// This file implements backend.Backend. Most methods make one of three checks, and then delegate. serving checks that
+// the store is open. leading also confirms the lease, if another gateway may take over. owning also requires that this
+// gateway holds the journal. store.go has all three.
 
 var (
 	_ backend.Backend        = (*Store)(nil)

@@ -19,9 +19,9 @@
 //     successor, which confirms that the seal was valid. A marked generation is authoritative.
 //   - A log is short if the server has lost its end, as after a crash with unsaved messages.
 //   - A write is torn if the server was killed between storing a message and storing its index entry.
-//   - A barrier is a request to a cluster after which polls show every acknowledged message.
-//   - A timed lease ends only after its duration. An untimed lease also ends when the server lists none of
-//     the owner's connections.
+//   - A barrier is a request after which polls show every acknowledged message.
+//   - A timed lease ends after its duration, or after a shorter grace if its owner seems dead. An untimed
+//     lease ends after Options.TTL, or as soon as the server lists none of the owner's connections.
 //
 // # Invariants
 //

@@ -31,8 +31,8 @@ const (
 	doCollect               // delete a discarded generation
 )
 
-// turn is how far a round has come. A round first writes one group of commits, and then does at most one
-// chore, so that neither starves the other.
+// turn is how far a round has come. A round first writes one group of commits, and then does one chore if
+// any is due, so that neither starves the other. Only a renewal can be followed by a second chore, a deletion.
 type turn int
 
 const (

@@ -217,7 +217,8 @@ func (s *stream) checkExists(ctx context.Context, l *topicLog) error {
 	return fmt.Errorf("%w: stream %s, topic %s", errGone, l.at.Stream, l.at.Name)
 }
 
-// sync sends a barrier, so that later polls show every acknowledged record. A single server needs none.
+// sync sends a barrier, so that later polls show every acknowledged record. It does nothing for a server
+// without driver.Capabilities.Barrier.
 func (s *stream) sync(ctx context.Context, l *topicLog) error {
 	if s.caps.Barrier == nil {
 		return nil

@@ -18,7 +18,7 @@ import (
 // deployment must not have that effect, so by default, rewriting is off with a journal that an earlier release created.
 
 // rewrittenSegmentSize is the largest segment size of a new rewritten topic. Only full segments can be deleted, so to
-// erase a value from the disk, the gateway may have to fill its segment with padding.
+// erase a value from the disk, the gateway may have to fill its segment with filler.
 const rewrittenSegmentSize = 16 << 20
 
 // maxRewrittenPartitions is the most partitions that a rewritten topic can have. Each needs an Iggy topic for its base,

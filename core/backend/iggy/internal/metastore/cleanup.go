@@ -42,7 +42,7 @@ type Measured struct {
 	// Offset is the log end offset at End, and Appended the server's time of the message before it, in µs.
 	Offset   int64  `json:"offset"`
 	Appended uint64 `json:"appended"`
-	// Rolled is true if the gateway filled the last of the segments with padding, to meet a deadline for erasing a
+	// Rolled is true if the gateway filled the last of the segments with filler, to meet a deadline for erasing a
 	// value.
 	Rolled bool `json:"rolled,omitempty"`
 }

@@ -132,8 +132,8 @@ func (a *auditor) settled() bool {
 	return ok && !audit.Judge(f).Any()
 }
 
-// check stores a loss at the known start of the log, or removes a stored loss whose records are back. It sends no
-// request unless one of the two seems to be the case, or an expired start has to be stored.
+// check stores a loss at the known start of the log, or removes a stored loss whose records are back. It usually
+// sends no request.
 func (a *auditor) check(ctx context.Context) error {
 	if err := a.keepExpiredStart(ctx); err != nil {
 		return err

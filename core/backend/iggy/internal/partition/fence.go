@@ -20,8 +20,8 @@ import (
 )
 
 // Iggy cannot reject a write, so a send of a former leader, or one that this gateway has given up, can still arrive. A
-// fence (see package fence) makes that harmless. It is a position in the journal, from which readers skip the messages
-// that were sent before the fence was stored.
+// fence (see package fence) makes that harmless. It is a position of the log, which the journal stores. From there on,
+// readers skip the messages that were sent before the fence was stored.
 //
 // If Deps.Term uses fences, a partition gets one before its first use, and another after every send that gets no
 // response. If that send lies below the fence, it counts, and the writer finds it there. If it arrives later, it is

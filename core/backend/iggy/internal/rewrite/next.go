@@ -23,7 +23,7 @@ type Segments struct {
 	// Sealed is the number of leading segments that can be deleted once a base covers the offsets before End.
 	// End was the log end offset at the time, so those segments hold no offset from End on.
 	Sealed, End int64
-	// Rolled is true if the active segment was sealed with filler for this measurement.
+	// Rolled is true if Roll has made this measurement, so that the log is not rolled again for it.
 	Rolled bool
 	// Kept is true if one more segment is sealed, which Sealed leaves out. That happens in the record format,
 	// where the log must keep at least one of the records that the base covers. The newest sealed segment may

@@ -31,7 +31,7 @@ import (
 // it builds the new partition. So the driver creates the topic under a temporary name ("staged"), deletes its
 // partitions and adds them again ("renews" them), all with the same server process. Only then does it rename the
 // topic. Whenever the server or the gateway stops, a topic with its final name thus has clean directories. Staged
-// topics that a failure has left are deleted by the next creation in their stream (a "sweep").
+// topics that a failure has left are deleted by a later creation in their stream (a "sweep").
 //
 // The renewal is skipped if the driver has known the server since it was new, and the server has not restarted. On
 // any other server, the driver cannot know which IDs were in use before, because native clients delete topics too.
