@@ -2,9 +2,9 @@ package requests
 
 import "context"
 
-// The server cancels a request's context when it reads the end of the connection. It reads only one
-// request ahead, so the context of a request outlives a client that has pipelined more. This file lets
-// a request that waits for long ask the socket instead.
+// The server cancels a request's context when it reads the end of the connection. But it reads only one request ahead.
+// If a client has pipelined more requests and then disconnects, the server does not reach the end, and the context
+// stays alive. This file lets a request that waits for long ask the socket instead.
 
 // Socket is the server's end of a connection.
 type Socket interface {

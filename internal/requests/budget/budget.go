@@ -1,4 +1,5 @@
-// Package budget holds responses to the frame limit and the memory budget before they are built.
+// Package budget lets a handler check a response against the frame limit, and charge it to the memory budget, before
+// it builds that response.
 package budget
 
 import (
@@ -11,8 +12,8 @@ import (
 	"github.com/iggykafka/gateway/internal/requests/filtermem"
 )
 
-// Reserve charges a response of size encoded bytes, whose Go values take memory bytes. Its error
-// closes the connection. api names a response that no frame can hold.
+// Reserve charges a response that has size bytes when encoded, and whose Go values take memory bytes. The handler
+// should return its error, which closes the connection. api appears in the error for a response that exceeds a frame.
 func Reserve(ctx context.Context, call handler.Call, api string, size, memory int64) error {
 	if size > int64(call.MaxFrame) {
 		return fmt.Errorf("%s response of %d bytes exceeds max_frame_size %d", api, size, call.MaxFrame)
@@ -47,7 +48,8 @@ func BlocksFilterQueue(call handler.Call) bool {
 	return ok && queued.BlocksQueue()
 }
 
-// withoutShare makes ordinary reservations, for a handler.Memory that is not the dispatcher's.
+// withoutShare is for a handler.Memory that is not the dispatcher's, and so has no share of the budget set aside for
+// filters. It makes ordinary reservations instead.
 type withoutShare struct{ call handler.Call }
 
 func (m withoutShare) Reserve(ctx context.Context, _ string, bytes int64) error {

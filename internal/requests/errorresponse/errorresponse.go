@@ -25,9 +25,12 @@ var unknowns = []string{"Offset", "BaseOffset", "HighWatermark", "LowWatermark",
 // ErrNoPlace closes the connection of a request whose response cannot show an error.
 var ErrNoPlace error = &handler.Refusal{Err: errors.New("the response to the failed request has no place for an error")}
 
-// For is the default of handler.Spec.Fail: it returns a response that reports f for the whole
-// request, in the place that placement.go selects. It returns [ErrNoPlace] rather than an empty
-// response that is untrue, as for all topics. A request that asks for nothing gets an empty one.
+// For is the default of handler.Spec.Fail: it returns a response that reports f for the whole request, in the place
+// that placement.go selects.
+//
+// Some responses have error codes only on their entries. If a request names no entries because it asks for all topics,
+// an empty response would falsely say that there are none, so For returns [ErrNoPlace]. A request that really asks for
+// nothing gets an empty response.
 func For(ctx context.Context, call handler.Call, req kmsg.Request, f handler.Failure) (kmsg.Response, error) {
 	builder := responseBuilder{
 		Failure:   f,
@@ -123,7 +126,8 @@ func (b responseBuilder) fillInnermost(from, to reflect.Value) error {
 		}
 	}
 	b.setError(to)
-	// ShareFetch has a second code, without which the member would take its records for acknowledged.
+	// ShareFetch has a separate error code for acknowledgements. If it stayed 0, the member would believe that its
+	// acknowledgements have succeeded.
 	if acks := from.FieldByName("AcknowledgementBatches"); acks.IsValid() && acks.Len() > 0 {
 		copyIfCompatible(reflect.ValueOf(b.Code), to.FieldByName("AcknowledgeErrorCode"))
 		copyIfCompatible(reflect.ValueOf(b.Message), to.FieldByName("AcknowledgeErrorMessage"))

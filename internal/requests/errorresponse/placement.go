@@ -78,7 +78,8 @@ func placementOf(req kmsg.Request, code int16) placement {
 	return outermost
 }
 
-// onEach places an error that clients see only on topics, for a request that asks for something even if it lists none.
+// onEach returns the placement of an error that clients look for only on the topics of a response. It is for requests
+// that ask for something even if they list no topics. The response to such a request has no place for the error.
 func onEach[T any](topics []T) placement {
 	if len(topics) == 0 {
 		return nowhere

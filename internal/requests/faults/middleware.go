@@ -22,8 +22,9 @@ import (
 // Rules nest as middleware does, with the oldest outermost. A rule therefore does not see a request
 // that an older one has failed, nor the topics or partitions that an older one has failed.
 //
-// An idempotent producer may have four more Produce requests in flight behind the one that a rule
-// acts on, and a new partition would accept any of them as the producer's first. None overtakes:
+// An idempotent producer may have four more Produce requests in flight behind the one that a rule delays or fails. A
+// partition that does not know the producer yet would accept any of them as its first batch, which would reorder the
+// records. Three things keep a later request from overtaking:
 //
 //   - The connection's next request begins only once this one has reached the store or has ended. A
 //     delay before next therefore holds up the others too.
@@ -123,7 +124,8 @@ func (x exchange) fire(ctx context.Context, a *Added, topics []string, rest plug
 	if a.rule.After {
 		return x.fireAfter(ctx, a, topics, rest)
 	}
-	// A producer with acks=0 may disconnect right after its last request, and never sends it again.
+	// If the connection ends during the delay, the request is dropped, unless it has acks=0. Such a producer may
+	// disconnect right after its last request, and never sends it again.
 	if err := x.delay(ctx, a); err != nil && awaitsResponse(x.sent) {
 		return nil, a.disconnect(err)
 	}
@@ -157,6 +159,7 @@ func (x exchange) fireAfter(ctx context.Context, a *Added, topics []string, rest
 		return nil, err
 	}
 	_ = x.delay(ctx, a) // during a shutdown, the client still gets the response
+	// With acks=0, closing the connection is the only way to report the rule's error.
 	if a.rule.Close || a.code != nil && !awaitsResponse(x.sent) {
 		return nil, a.disconnect(errors.New("closed after the request was applied"))
 	}

@@ -25,8 +25,9 @@ type partitionKey struct {
 	index int32
 }
 
-// sessions knows the partitions of each fetch session (KIP-227), whose requests list only what has
-// changed. A rule may be added at any time, so it follows all sessions. It never changes a stored set.
+// sessions knows the partitions of each fetch session (KIP-227). The requests of a session list only the partitions
+// that have changed, but a rule must be matched against all of them. Because a rule may be added at any time, every
+// session is followed from its start. A set of partitions is never modified once it is in the cache.
 type sessions struct {
 	byID *lru.Cache[int32, map[partitionKey]bool]
 	// byMember has the share sessions; see shares.go.
@@ -42,7 +43,8 @@ func newSessions() sessions {
 // usesSession reports whether a request opens or continues a session.
 func usesSession(req *kmsg.FetchRequest) bool { return req.Version >= 7 && req.SessionEpoch != -1 }
 
-// follow returns a request that lists all partitions of req's session, and a next that remembers them.
+// follow returns a request that lists all partitions of req's session. It also wraps next, so that those partitions
+// are remembered for the session that the response names.
 func (s sessions) follow(req *kmsg.FetchRequest, next plugin.Next[kmsg.Response]) (*kmsg.FetchRequest, plugin.Next[kmsg.Response]) {
 	partitions := s.partitionsAfter(req)
 	return requestFor(partitions, req.Version), func(ctx context.Context) (kmsg.Response, error) {

@@ -10,8 +10,9 @@ import (
 	"github.com/iggykafka/gateway/plugin"
 )
 
-// failShare fails a ShareFetch or ShareAcknowledge request. After an error on partitions, the client goes on
-// to its session's next epoch. The handler must too, so it gets a request that acknowledges and acquires nothing.
+// failShare fails a ShareFetch or ShareAcknowledge request. If the error is on the partitions, and not on the whole
+// response, the client goes on to its session's next epoch. The handler has to advance the epoch too, so it still gets
+// the request, emptied so that it acknowledges and acquires nothing.
 func (x exchange) failShare(ctx context.Context, a *Added) (kmsg.Response, error) {
 	failed, err := x.errorResponse(ctx, a, x.whole)
 	if err != nil || failsWhole(failed) {

@@ -13,14 +13,15 @@ import (
 
 // This file fails writes that have been stored.
 //
-// A partition recognizes the retries of only a producer's last five batches. If rules fail a batch twice while
-// later ones succeed, Java gets further ahead than that, and then retries OUT_OF_ORDER_SEQUENCE_NUMBER until
-// it times out. The plugin therefore keeps the successes that it has withheld, and returns them to such retries.
+// A partition recognizes a retry only if it is among the producer's last five batches. If rules fail a stored batch
+// twice while later ones succeed, the Java producer gets more than five batches ahead. Its next retry then gets
+// OUT_OF_ORDER_SEQUENCE_NUMBER, again and again until it times out. The plugin therefore keeps each successful result
+// that it has withheld, which means replaced with an error, and returns that result to such a retry.
 
 const maxWithheld = 10_000
 
-// batchKey identifies the batch of an idempotent producer. Unlike a partition, it includes the CRC,
-// because a producer that has given up on a batch may reuse its sequences for other records.
+// batchKey identifies the batch of an idempotent producer. Unlike a partition's check for duplicates, it includes the
+// CRC, because a producer that has given up on a batch may reuse its sequences for other records.
 type batchKey struct {
 	partitionKey
 	producerID    int64

@@ -41,6 +41,7 @@ func (x exchange) failTopics(ctx context.Context, a *Added, names []string, rest
 	if err != nil || served == nil || failsWhole(served) { // it is nil for a Produce request with acks=0
 		return served, err
 	}
+	// The rule has selected everything, so all topics of the response are replaced with the failed ones.
 	if left.Len() == 0 { // this also drops the list of all topics that Metadata version 0 has then returned
 		topicsOf(served).Set(topicsOf(failed))
 		return served, nil
@@ -74,7 +75,9 @@ func partitionsOf(topic reflect.Value) reflect.Value { return topic.FieldByName(
 
 func indexOf(partition reflect.Value) int64 { return partition.FieldByName("Partition").Int() }
 
-// split returns a copy of req with what the rule selects, and the topics with the remainder. It does not change req.
+// split divides a request without changing it. taken is a copy of req with only the topics and partitions that the
+// rule selects. left is a slice of the type of req's Topics, with all others. If the rule has a topic, names has the
+// name of each topic in req.
 func (r Rule) split(req kmsg.Request, names []string) (taken kmsg.Request, left reflect.Value) {
 	taken = kmsg.RequestForKey(req.Key())
 	reflect.ValueOf(taken).Elem().Set(reflect.ValueOf(req).Elem())

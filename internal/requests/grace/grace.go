@@ -1,5 +1,7 @@
-// Package grace lets a request wait beyond its timeouts. It has one grace period for all of its waits, which
-// travels in its context. The server gives one to Produce requests with acks=0, because nobody retries those.
+// Package grace lets a request wait beyond its timeouts. The request's context carries a grace period, which is an
+// amount of extra time that all of its waits draw on. With a period of 10s, a wait that exceeds its timeout by 4s
+// leaves 6s for the later waits. The server gives a period to Produce requests with acks=0, because nobody retries
+// those.
 package grace
 
 import (
@@ -15,7 +17,8 @@ type period struct {
 
 type key struct{}
 
-// With returns the context of a request whose grace period has a length. That ends early once revoked is closed.
+// With returns a context that carries a grace period of the given length. Once revoked is closed, no wait may exceed
+// its timeout.
 func With(ctx context.Context, length time.Duration, revoked <-chan struct{}) context.Context {
 	p := &period{revoked: revoked}
 	p.left.Store(int64(length))

@@ -2,8 +2,8 @@
 // It passes requests to the dispatcher as a connection does, but without a socket or a login. So
 // they count against the memory budget, and middleware, record filters and the audit log see them.
 //
-// [Client.Exchange] handles one request. Build that with [Encode], or let franz-go send it
-// through [Client.Dial]. The caller decides as whom it is sent, and to which gateway.
+// [Client.Exchange] handles one request. Build the request with [Encode], or let franz-go send it through
+// [Client.Dial]. The caller decides with which identity the request is sent, and to which gateway.
 package inprocess
 
 import (

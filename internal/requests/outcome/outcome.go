@@ -17,7 +17,8 @@ var inconclusive = []int16{
 	kerr.NotCoordinator.Code, kerr.CoordinatorNotAvailable.Code, kerr.CoordinatorLoadInProgress.Code,
 }
 
-// Of returns the outcome of a change from the Kafka error codes of its parts.
+// Of returns the outcome of a change from the Kafka error codes of its parts. The change counts as made if any part
+// has succeeded, and as refused only if every part has certainly failed.
 func Of(codes ...int16) security.Outcome {
 	switch {
 	case slices.Contains(codes, 0):

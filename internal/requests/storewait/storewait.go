@@ -28,8 +28,9 @@ type Wait struct {
 	began   time.Duration
 }
 
-// Begin starts a period. It may contain concurrent calls of the store, other periods, and waits of
-// handler.Call.Park. It may lie within such a wait only if another period contains both.
+// Begin starts a period, which lasts until End. During it, the handler may call the store concurrently, begin nested
+// periods, and wait in handler.Call.Park. The reverse, a period that begins during a wait in Park, is allowed only if
+// an outer period contains that whole wait.
 func Begin(call *handler.Call) Wait {
 	account, charged := call.Account.(Account)
 	if !charged || call.Waited == nil {
@@ -47,8 +48,9 @@ func (w Wait) End() {
 	}
 }
 
-// chargedClock reads a clock that leaves out the time that is already excluded from the charge.
-// Subtracting that twice would refund quota.
+// chargedClock reads a clock that stands still for the time that is already excluded from the charge: waits in Park,
+// and periods that have ended. Measuring a period with it keeps such time from being excluded twice, which would
+// refund quota.
 func (w Wait) chargedClock() time.Duration { return time.Since(started) - *w.waited - *w.inStore }
 
 // LookUp makes one lookup in a period of its own. Even the lookup of a topic can wait for Iggy.
