@@ -36,7 +36,7 @@ func memoryHigh(dir string) uint64 {
 	return high
 }
 
-// directories returns those of the process's group of version 2, and of its visible ancestors.
+// directories returns the directory of the process's cgroup of version 2, and those of its ancestors that are mounted.
 func directories(proc string) (dirs []string) {
 	files, err := procfs.NewFS(proc)
 	if err != nil {
@@ -58,7 +58,8 @@ func directories(proc string) (dirs []string) {
 	return dirs
 }
 
-// lineage returns the directories from a group up to a mount, or none if the group is outside that.
+// lineage returns the directories of a group and of its ancestors, up to the mount point. It returns none if the group
+// is outside the mounted part of the hierarchy.
 func lineage(mount *procfs.MountInfo, group string) (dirs []string) {
 	below, err := filepath.Rel(mount.Root, group)
 	if err != nil || !filepath.IsLocal(below) {

@@ -59,7 +59,8 @@ func (m *Meter) Total() time.Duration {
 	return last.total
 }
 
-// record stores a sample and returns the total. If it is a whole interval late, the process was frozen.
+// record stores a sample that adds down to the total, and returns the new total. If the sample comes more than a whole
+// interval late, the process was frozen, so the delay counts as downtime too.
 func (m *Meter) record(down time.Duration) time.Duration {
 	for {
 		last := m.last.Load()

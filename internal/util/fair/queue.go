@@ -1,11 +1,14 @@
 // Package fair orders the requests that wait for a limited number of bytes, so that small ones pass large
 // ones and nobody starves.
 //
-// Requests are served in the order of their arrival, with one exception. They fall into size classes, one
-// for each power of two, and the smallest class goes first. But while a request waits, each class may overtake
-// it only with an allowance of bytes. So a request waits for those that it found in the queue, and for a
-// bounded number of bytes more, however many callers there are. And because each class has its own allowance,
-// a crowd of medium requests does not use up that of the small ones.
+// Requests fall into size classes, one for each power of two. They are served in the order of their arrival, except
+// that a smaller class may overtake a larger one. Each class has an allowance: once that many of its bytes have
+// overtaken a waiting request, the class waits behind that request too. With an allowance of 1 MiB, a large request is
+// overtaken by about 1,024 requests of 1 KiB, and by about 16 of 64 KiB.
+//
+// So a request waits for those that it found in the queue, and for a bounded number of bytes more, however many
+// callers there are. And because each class has its own allowance, a crowd of medium requests does not use up that of
+// the small ones.
 //
 // The rejected alternative is an equal rate for each caller. A request that is ten times as large as the others
 // then waits for ten requests of every caller, even if its own caller is otherwise idle.
@@ -29,7 +32,8 @@ func classOf(size int64) int {
 type Place struct {
 	class int
 
-	// These are the queue's values at its arrival.
+	// arrival and passed are the queue's counters at the time when the request arrived. The queue's passed minus this
+	// one is thus how many bytes of each class have overtaken waiters since then.
 	arrival uint64
 	passed  [classes]int64
 }
@@ -41,7 +45,8 @@ type waiter struct {
 	granted chan struct{}
 }
 
-// queue decides who is next. Its owner decides whether that one fits, and guards it with a lock.
+// queue decides which waiter is next. Its owner decides whether there is room for that waiter, and guards the queue
+// with a lock.
 type queue struct {
 	allowance int64
 
@@ -128,7 +133,8 @@ func (q *queue) next(oldest *waiter) *waiter {
 	return oldest
 }
 
-// mayPass reports whether a class may go before the oldest waiter. No other waiter has been overtaken by more.
+// mayPass reports whether a class may go before the oldest waiter. It is enough to check the allowance against that
+// waiter, because no later one can have been overtaken by more bytes.
 func (q *queue) mayPass(class int, oldest *waiter) bool {
 	return class < oldest.class && q.passed[class]-oldest.passed[class] < q.allowance
 }

@@ -7,9 +7,11 @@ import (
 	"golang.org/x/sync/semaphore"
 )
 
-// Semaphore is a weighted semaphore with three priorities. Callers of Acquire are served in the order of
-// their arrival. Those of AcquireFree get only what no such caller waits for, in the fair order. Those of
-// AcquireSpare come last, also in the fair order, and leave a reserve free. Unlike a Gate, it never exceeds its size.
+// Semaphore is a weighted semaphore with three priorities. Unlike a Gate, it never exceeds its size.
+//
+// Acquire has the highest priority, and serves its callers in the order of their arrival. AcquireFree gets bytes only
+// while no caller of Acquire waits. AcquireSpare comes last, and also leaves a reserve free. The callers of each of
+// these two are served in the fair order that the package comment describes.
 type Semaphore struct {
 	sem     *semaphore.Weighted // its TryAcquire fails while it has waiters
 	reserve int64
@@ -34,7 +36,7 @@ func (s *Semaphore) TryAcquire(n int64) bool { return s.sem.TryAcquire(n) }
 func (s *Semaphore) Acquire(ctx context.Context, n int64) error {
 	err := s.sem.Acquire(ctx, n)
 	if err != nil {
-		s.serve() // it may have been all that held the others back
+		s.serve() // this caller may have been the only waiter of Acquire, which held the lower priorities back
 	}
 	return err
 }

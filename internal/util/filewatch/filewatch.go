@@ -1,13 +1,13 @@
 // Package filewatch tells when files may have changed, so that they are read again
 // without a restart.
 //
-// It watches the folders of the files and of what they link to, not the files:
-// what replaces a file is most often another file, or a link, as Kubernetes swaps one
-// above all of a secret's. Since some file systems never tell of a change, and since links
-// above a folder are not watched, the files are looked at each [PollEvery], too.
+// It watches the folders of the files and of their link targets, and not the files themselves. That is because a file
+// is usually changed by replacing it, or by replacing a link, as Kubernetes does to update all files of a secret at
+// once. Some file systems never report a change, and links above a folder are not watched, so the package also polls
+// every [PollEvery].
 //
-// Other files of a folder change as well, and a poll knows of no change at all: whether
-// there is anything new is for the owner of the files to find out.
+// A look is one call of the function that the owner of the files passes to [Watch.Start]. It does not prove a change:
+// it may be due to another file in the same folder, or to a poll. The owner has to find out whether anything is new.
 package filewatch
 
 import (
@@ -26,10 +26,10 @@ import (
 )
 
 const (
-	// PollEvery is how often files are looked at without being told of a change.
+	// PollEvery is the time between the looks that happen without a reported change.
 	PollEvery = time.Minute
-	// longest is how long the folders' not coming to rest may put off a look: other
-	// files of a folder may change all the time.
+	// longest limits how long a look waits for the folders to become quiet, because other files in them may change all
+	// the time.
 	longest = 2 * time.Second
 	// maxLinks bounds a chain of links, as systems do.
 	maxLinks = 40
@@ -49,12 +49,12 @@ func Reload() {
 	}
 }
 
-// Watch watches files. The zero Watch is told of nothing, and polls.
+// Watch watches files. The zero Watch gets no notifications, and only polls.
 type Watch struct {
 	files   []string
 	notify  *fsnotify.Watcher // nil where there is none
 	touched chan struct{}     // something happened in a folder
-	failed  error             // why changes are seen late
+	failed  error             // why notifications are missing, so that only a poll may see a change
 
 	reload chan struct{} // Reload was called
 	forced atomic.Bool   // the current look is for Reload
@@ -63,9 +63,8 @@ type Watch struct {
 	running sync.WaitGroup
 }
 
-// New begins to watch the folders of files. Names that are "" are left out. Whoever
-// reads the files after it misses no change: what happens before Start is looked at
-// after it. Stop must be called in any case.
+// New begins to watch the folders of files, and ignores empty names. A caller that reads the files after New misses no
+// change, because a change before Start causes a look after Start. Stop must be called even if Start is not.
 func New(files ...string) *Watch {
 	w := &Watch{files: slices.DeleteFunc(slices.Clone(files), func(f string) bool { return f == "" })}
 	if w.notify, w.failed = fsnotify.NewWatcher(); w.failed != nil {
@@ -77,9 +76,9 @@ func New(files ...string) *Watch {
 	return w
 }
 
-// Start calls look when the folders have been left alone for quiet after something
-// happened there, after two seconds at the latest, and each [PollEvery]; never twice at
-// once. Folders that cannot be watched are told of in the log.
+// Start calls look after a change in the folders, once they have been unchanged for the duration quiet, but after two
+// seconds at the latest. It also calls look every [PollEvery]. Calls never overlap. It logs a warning if a folder
+// cannot be watched.
 func (w *Watch) Start(quiet time.Duration, log *zap.Logger, look func(now time.Time)) {
 	if w.failed != nil {
 		log.Warn("cannot watch files for changes; falling back to polling",
@@ -108,8 +107,8 @@ func (w *Watch) Stop() {
 	w.running.Wait()
 }
 
-// listen takes what the system tells at once, since some systems tell no more, and add no
-// folder, before that is taken.
+// listen receives each notification at once, and passes it on to run. On some systems, a notification that has not
+// been received blocks both further ones and the adding of folders.
 func (w *Watch) listen() {
 	for open := true; open; {
 		select {
@@ -126,8 +125,8 @@ func (w *Watch) listen() {
 func (w *Watch) run(ctx context.Context, quiet time.Duration, look func(time.Time)) {
 	poll := time.NewTicker(PollEvery)
 	defer poll.Stop()
-	var due <-chan time.Time
-	var latest time.Time
+	var due <-chan time.Time // fires when the look after a change is due; nil if none is pending
+	var latest time.Time     // the time beyond which further changes do not postpone that look
 	for {
 		var now time.Time
 		w.forced.Store(false)
@@ -155,8 +154,8 @@ func (w *Watch) run(ctx context.Context, quiet time.Duration, look func(time.Tim
 	}
 }
 
-// follow watches the folders that the files are in now, and no others: links lead
-// elsewhere in time, and a folder may be another one of the same name.
+// follow watches the folders that the files are in now, and no others. It is repeated before each look, because a link
+// may have got a new target, or a folder may have been replaced by another of the same name.
 func (w *Watch) follow() (failed error) {
 	if w.notify == nil {
 		return nil
@@ -175,7 +174,7 @@ func (w *Watch) follow() (failed error) {
 	return failed
 }
 
-// folders returns those in which files, and what they link to, are put in place.
+// folders returns the folders that contain the files, and those that contain each target in their chains of links.
 func folders(files []string) (all []string) {
 	for _, file := range files {
 		for range maxLinks {

@@ -56,8 +56,8 @@ func Set[T cmp.Ordered](list []T) []T {
 	return append([]T(nil), slices.Compact(sorted)...)
 }
 
-// Slot returns the element of a list that index has for a key. For a new key, it appends initial.
-// The pointer is valid until the list grows.
+// Slot finds or adds the element for a key, in a list whose positions are kept in index. For a new key, it appends
+// initial, and records its position. The returned pointer is valid until the list grows.
 func Slot[K comparable, V any](list *[]V, index map[K]int, key K, initial V) *V {
 	i, ok := index[key]
 	if !ok {

@@ -43,9 +43,9 @@ func (s *space) release(n int64) {
 	held.Add(-n)
 }
 
-// Disk is the file system. A write that does not fit fails with ENOSPC, unless its file was opened with
-// a vfs.DiskWriteCategory, as Pebble's are. A database without a write-ahead log would otherwise lose what it
-// could not flush. Directories cannot be renamed.
+// Disk is the file system. A write that does not fit fails with ENOSPC. The exception is a file that was opened with a
+// vfs.DiskWriteCategory, as Pebble's are: it may overfill the disk, because a database without a write-ahead log would
+// lose what it could not flush. Directories cannot be renamed.
 type Disk struct {
 	vfs.FS // has an empty file for each name
 	space  *space
@@ -64,7 +64,8 @@ func New(size int64) *Disk {
 // key returns the one spelling of a name. The working directory is the root.
 func key(name string) string { return path.Join("/", name) }
 
-// bind gives a name to a content, or to none if that is nil; mu is held.
+// bind makes a name refer to a content, or to nothing if c is nil. It releases the content that the name had before.
+// The caller holds mu.
 func (d *Disk) bind(name string, c *content) {
 	name = key(name)
 	old := d.contents[name]

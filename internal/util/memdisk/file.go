@@ -9,7 +9,8 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
-// file is an open file.
+// file is an open file. It reads and writes its content, and leaves the other methods to the empty file that vfs.MemFS
+// has under the same name.
 type file struct {
 	vfs.File       // the empty one, whose syncs do nothing
 	disk     *Disk // keeps the disk's cleanup from running

@@ -7,7 +7,8 @@ import (
 	"time"
 )
 
-// KafkaConfig converts a value such as 7d or 1GiB to the integer that a topic config takes.
+// KafkaConfig converts a value such as 7d or 1GiB to the integer that a topic config takes, if the config's name ends
+// in .ms or .bytes. It returns any other config's value, and a value without digits, unchanged.
 func KafkaConfig(name, value string) (string, error) {
 	inMillis, inBytes := strings.HasSuffix(name, ".ms"), strings.HasSuffix(name, ".bytes")
 	if !inMillis && !inBytes || !strings.ContainsAny(value, "0123456789") {

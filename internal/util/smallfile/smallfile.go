@@ -1,5 +1,5 @@
-// Package smallfile reads files that a configuration names: whatever is there, reading
-// ends and fits into memory.
+// Package smallfile reads the files that a configuration names. A wrong name may lead to a huge file, a device or a
+// pipe, so it limits the size, and Read refuses all but regular files.
 package smallfile
 
 import (
@@ -12,13 +12,13 @@ import (
 
 var (
 	errFolder  = errors.New("is a directory, not a file")
-	errRegular = errors.New("is not a regular file") // but a pipe or a device, which may never end
+	errRegular = errors.New("is not a regular file") // a pipe or a device, which may never end
 )
 
-// Read returns what a file of at most so many bytes holds. Errors say of the file what is
-// wrong ("is larger than 10 bytes"), for the caller to put its name before them.
+// Read returns the content of a regular file of up to most bytes. An error is the rest of a sentence, such as "is
+// larger than 10 bytes", before which the caller puts the file's name.
 func Read(path string, most int64) ([]byte, error) {
-	info, err := os.Stat(path) // before Open, which waits at a pipe for somebody who writes
+	info, err := os.Stat(path) // first, because Open would block on a pipe until it has a writer
 	switch {
 	case err != nil:
 		return nil, unreadable(err)
@@ -48,7 +48,7 @@ func ReadStream(path string, most int64) ([]byte, error) {
 	return content, nil
 }
 
-// unreadable leaves out the path, which the caller tells.
+// unreadable returns the error for a file that cannot be read. It removes the path, which the caller adds.
 func unreadable(err error) error {
 	var at *fs.PathError
 	if errors.As(err, &at) {

@@ -28,7 +28,7 @@ func (s *Signal) Notify() {
 	}
 }
 
-// Closed reports whether a channel that is only ever closed has been.
+// Closed reports whether done is closed, without waiting. Nothing may ever be sent on done.
 func Closed(done <-chan struct{}) bool {
 	select {
 	case <-done:

@@ -2,7 +2,8 @@ package workmem
 
 import "context"
 
-// Attempts describes a task that cannot reserve memory as it goes, but can stop at a size and be repeated.
+// Attempts describes a task that cannot reserve memory as it goes, but that can be given a size limit, and be repeated
+// with a higher one. With First 1 MiB, Factor 4 and Last 10 MiB, the limits are 1, 4 and 10 MiB.
 type Attempts struct {
 	// First and Last are the sizes of the first and the largest attempt. Factor leads from one size to the next.
 	First, Last, Factor int64

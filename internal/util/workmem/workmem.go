@@ -6,8 +6,10 @@
 // One task at a time may overdraw the pool, by any amount. So some task can always finish and free its memory, and the
 // total stays below the pool's size plus the need of one task.
 //
-// Tasks have a key, such as their topic. A key gets memory for a further task only while it leaves more free than it
-// holds. The tasks of one key wait in the order of their arrival, those that have begun first, and the keys take turns.
+// Tasks have a key, such as their topic, and no key may crowd out the others. A key that holds memory gets some for a
+// further task only if a multiple of what it holds stays free (see Options.Spare). A task has begun if it holds
+// memory. Among the waiting tasks of one key, those that have begun go first, and otherwise the order is that of
+// arrival. The keys take turns.
 //
 // The rejected alternative is to reserve the worst case in advance. That is a hundred times the usual need, so only a
 // few tasks could run at once.
@@ -39,7 +41,8 @@ type Parent interface {
 	Release(n int64)
 }
 
-// growthFactor divides Options.Spare for tasks that have begun, so that they can usually grow without a wait.
+// growthFactor relaxes Options.Spare for a task that has begun: it has to leave only a quarter as much free, so that
+// it can usually grow without a wait.
 const growthFactor = 4
 
 // Pool is memory that tasks share. It is safe for concurrent use.
@@ -117,6 +120,7 @@ func (p *Pool[K]) count(c *Claim[K], n int64) {
 
 // grant gives a claim n bytes of the pool, if its key may have them.
 func (p *Pool[K]) grant(c *Claim[K], n int64) bool {
+	// spare is what has to stay free afterwards. It depends on what the key's other tasks hold.
 	spare := (p.usedBy[c.key] - c.counted) * p.opts.Spare
 	if c.Held() > 0 {
 		spare /= growthFactor
@@ -131,8 +135,9 @@ func (p *Pool[K]) grant(c *Claim[K], n int64) bool {
 	return true
 }
 
-// overdraw gives a claim n bytes beyond the pool, unless another has an overdraft. A task that has not begun waits
-// for the others of its key instead, which leaves the overdraft to those that need it.
+// overdraw gives a claim n bytes beyond the pool's size, unless another claim has an overdraft. It also refuses a task
+// that has not begun while other tasks of its key hold memory. That task can wait for them to finish, which leaves the
+// overdraft to the tasks that need it.
 func (p *Pool[K]) overdraw(c *Claim[K], n int64) bool {
 	if p.overdrawn != nil && p.overdrawn != c {
 		return false
