@@ -1,5 +1,5 @@
-// Package filerange lets a response refer to bytes of a file, which the server then sends with
-// sendfile(2) instead of copying them through the process, or to the memory of a backend's cache.
+// Package filerange lets a response refer to bytes instead of containing a copy of them. The bytes are either in a
+// file, which the server then sends with sendfile(2), or in the memory of a backend's cache.
 //
 // A backend returns a [Range] (see package rangelog). The handler attaches it to the request's
 // [Sink] and puts the placeholder into its response. The dispatcher encodes the response around
