@@ -10,8 +10,8 @@ import (
 // This file tells the parts of a gateway what it is responsible for, when it is one of
 // several active gateways.
 //
-// A gateway joins as a member. Partitions come and go. It may become the controller, and
-// then stays it. If it loses its lease, the program stops all its parts and builds new ones.
+// A gateway joins as a member, and then gains and loses partitions over time. It may be promoted to controller, and is
+// never demoted. If it loses its lease, the program stops all its parts and builds new ones.
 
 // Roles is a capability of the backend; see [RolesOf]. Register callbacks before Announce.
 type Roles interface {
@@ -33,8 +33,8 @@ type Roles interface {
 	// Callbacks run in the order of their registration, and Membership names the controller
 	// after the last. An error makes the gateway give up its lease.
 	OnPromotion(start func(context.Context) error)
-	// OnRelease registers release to be called before partitions move to another gateway.
-	// Leader no longer names this gateway, but it can still store their state.
+	// OnRelease registers release to be called before partitions move to another gateway. During the call, Leader no
+	// longer names this gateway, but this gateway can still store the partitions' state.
 	OnRelease(release func(context.Context, []backend.Partition))
 	// OnEntries registers changed to be called after entries of a kind have changed, through
 	// any gateway. It must not block. Several changes may cause one call.

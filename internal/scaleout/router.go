@@ -30,7 +30,7 @@ const (
 
 var retries = backoff.Policy{First: 5 * time.Millisecond, Max: 100 * time.Millisecond}
 
-// Router is one kind of calls of a gateway. It has no state.
+// Router has the timeouts and dependencies with which a gateway makes one kind of call. It has no state.
 type Router struct {
 	Roles Roles
 	Peers *peer.Node
@@ -46,7 +46,8 @@ func Refused(err error) bool {
 		(errors.Is(err, backend.ErrNotLeader) || errors.Is(err, backend.ErrNotController) || errors.Is(err, peer.ErrNotSent))
 }
 
-// ReadOnly converts the error of a call that changes nothing, so that its outcome is known.
+// ReadOnly converts the error of a call that changes nothing. Such a call is safe to repeat even if no response has
+// arrived, so backend.ErrOutcomeUnknown becomes backend.ErrUnavailable.
 func ReadOnly(err error) error {
 	if errors.Is(err, backend.ErrOutcomeUnknown) {
 		return fmt.Errorf("%w: %v", backend.ErrUnavailable, err)
@@ -69,8 +70,9 @@ func Send[Request, Response any](ctx context.Context, r Router, node int32, m pe
 	return response, Interrupted(ctx, node, err)
 }
 
-// Interrupted gives an attempt that was cut short the error that a store would have returned.
-// Send applies it; use it for the errors within a response.
+// Interrupted converts the error of an attempt that was canceled, has timed out or got no response, to the error that
+// a local store would have returned. If the caller's ctx has ended, that is the error of ctx. Other errors pass
+// unchanged. Send applies it to its own error; use it for the errors within a response.
 func Interrupted(ctx context.Context, node int32, err error) error {
 	switch {
 	case !errors.Is(err, peer.ErrNoResponse) && !errors.Is(err, context.Canceled) && !errors.Is(err, context.DeadlineExceeded):
@@ -142,6 +144,7 @@ func (s Scatter[Item, Result]) ToLeaders(ctx context.Context, r Router, items []
 		}
 		calls.Wait()
 		if pending = s.retriable(items, results, pending); len(pending) > 0 {
+			// Any error that counts as Refused makes Retry go on.
 			return backend.ErrNotLeader
 		}
 		return nil
@@ -163,7 +166,8 @@ func (s Scatter[Item, Result]) byLeader(r Router, items []Item, indexes []int) m
 	return groups
 }
 
-// retriable returns the refused items that no later item of their partition has overtaken.
+// retriable returns the indexes of the refused items that may be sent again. An item may not if a later item of its
+// partition was not refused, because it would then take effect out of order.
 func (s Scatter[Item, Result]) retriable(items []Item, results []Result, tried []int) (again []int) {
 	overtaken := map[backend.Partition]bool{}
 	for _, i := range slices.Backward(tried) {

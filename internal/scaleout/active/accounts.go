@@ -28,7 +28,9 @@ type partitionChange struct {
 	Strict     bool
 }
 
-// accounts lets the controller charge a request to the quota on the gateway that forwarded it.
+// accounts lets the controller charge a forwarded request to its client's quota, which is kept on the gateway that has
+// forwarded the request. That gateway registers the request's account under a random ID, and sends the ID along. The
+// controller's handler gets a remoteAccount, which calls back with that ID.
 type accounts struct {
 	peers *peer.Node
 
@@ -75,7 +77,7 @@ func (r accountRef) open(ctx context.Context, peers *peer.Node) handler.Account 
 	}
 	return remoteAccount(func(partitions int, strict bool) bool {
 		ok, _ := charge.Call(ctx, peers, r.Address, partitionChange{r.ID, partitions, strict})
-		return ok || !strict // without a response, a client that can retry does
+		return ok || !strict // if the call fails, only a strict request is refused, because its client can retry
 	})
 }
 

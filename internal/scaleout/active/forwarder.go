@@ -41,8 +41,9 @@ type result struct {
 	Reason  dispatch.Reason
 }
 
-// forwarder sends the admin requests that change something to the controller. There they pass
-// through middleware once, and one process reads and then writes what they change.
+// forwarder sends the admin requests that change something to the controller. They pass through middleware only there.
+// Because one process applies them all, a change that reads a value and then writes it does not race with another
+// gateway.
 type forwarder struct {
 	router   scaleout.Router
 	accounts *accounts
@@ -67,7 +68,8 @@ func (f *forwarder) fail(ctx context.Context, call handler.Call, req kmsg.Reques
 	return f.specs[req.Key()].Fail(ctx, call, req, handler.Failure{Code: code.Code, Message: &message})
 }
 
-// Forward implements dispatch.Forwarder.
+// Forward implements dispatch.Forwarder. It returns nil, nil if this gateway is the controller, and so must handle the
+// request itself.
 func (f *forwarder) Forward(ctx context.Context, call handler.Call, req kmsg.Request, raw dispatch.Forwarded) (kmsg.Response, error) {
 	if f.router.Roles.Coordinating() {
 		return nil, nil
@@ -107,7 +109,7 @@ func (f *forwarder) send(ctx context.Context, call handler.Call, raw dispatch.Fo
 		return err
 	}
 	if err = attempt(); scaleout.Refused(err) {
-		waiting, end := call.Park(ctx) // a shutdown ends the wait, but no attempt
+		waiting, end := call.Park(ctx) // a shutdown ends the wait between attempts, but cancels no attempt
 		defer end()
 		err = route.Retry(waiting, attempt)
 	}

@@ -26,7 +26,8 @@ type receiver struct {
 	budget     *guard.Budget
 	log        *zap.Logger
 
-	// running is held once by each request, and entirely from stop on.
+	// running counts the requests in flight, each of which holds one unit. stop waits for them by acquiring all units,
+	// and never releases those.
 	running *semaphore.Weighted
 	// live ends when the requests in flight are abandoned.
 	live    context.Context

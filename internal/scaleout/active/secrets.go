@@ -15,8 +15,8 @@ const (
 	secretAdvice  = `create one with "openssl rand -base64 32", and give every gateway a copy`
 )
 
-// Secrets are the secrets that a process has read. They outlast its graphs, so that a gateway can
-// join again whatever has become of its files. The zero value has none.
+// Secrets are all the secrets that a process has read. They outlast its fx graphs, so that a gateway that has lost its
+// lease can join again even if its files have since been changed or removed. The zero value has none.
 type Secrets struct{ known [][]byte }
 
 // load adds the secrets that the files have now, and returns all. Only the first call can fail.
@@ -33,9 +33,9 @@ func (s *Secrets) load(c Config) ([][]byte, error) {
 	return s.known, nil
 }
 
-// secrets reads the files. A secret is a whole file, which may have several lines, without its
-// final line ends. Other trailing blanks count, as they do for release 0.3.0, but the secret
-// without them is accepted too. blanks has a sentence for each file that ends in any.
+// secrets reads the files. A secret is a whole file, which may have several lines, without its final line ends.
+// Trailing spaces and tabs are part of the secret, as they are for release 0.3.0, but the secret without them is
+// accepted too. blanks has a warning for each file that ends in more white space than one line end.
 func (c Config) secrets() (secrets [][]byte, blanks []string, err error) {
 	read := func(key, path string) error {
 		content, err := smallfile.Read(path, maxSecretFile)

@@ -10,9 +10,12 @@ import (
 	lru "github.com/hashicorp/golang-lru/v2"
 )
 
-// A body is a gob stream of its own: type definitions, and then one value. Compiling the
-// definitions costs more than the rest of a call, so decoders that have read them are reused.
-// Each process numbers its types in its own way, hence the limit.
+// This file decodes the bodies of calls quickly.
+//
+// A body is a gob stream of its own: type definitions, and then one value. Compiling the definitions costs more than
+// the rest of a call. So a decoder that has read them is kept, and for the next body with the same definitions it
+// reads only the value. Each process numbers its types in its own way, so the definitions differ between senders, and
+// the cache needs a limit.
 var decoders, _ = lru.New[decoderKey, *sync.Pool](1024)
 
 type decoderKey struct {
@@ -51,8 +54,10 @@ func decode[T any](body io.Reader, into *T) error {
 	return err
 }
 
-// lastMessage skips the others by their lengths. A length is one byte below 128, or the negated
-// number of the big-endian bytes that follow.
+// lastMessage returns the last message of a gob stream, which is the value, including its length prefix.
+//
+// Each message begins with its length. A first byte below 128 is the length itself. Otherwise, 256 minus that byte is
+// the number of big-endian bytes that follow and hold the length: FE 01 00 means 256.
 func lastMessage(stream []byte) []byte {
 	for len(stream) > 0 {
 		header, size := 1, uint64(stream[0])

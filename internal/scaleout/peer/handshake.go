@@ -20,10 +20,15 @@ import (
 	"github.com/iggykafka/gateway/internal/util/network"
 )
 
-// The challenge is keying material that both sides export from their TLS session, and a proof is
-// its HMAC under the secret. Whoever relays between two sessions has two different challenges,
-// so the certificate needs no verification. The dialer sends its proof first. The listener
-// responds with its own under the same secret, or with zeros if it has no such secret.
+// This file authenticates a connection: both sides prove that they know a shared secret, without sending it.
+//
+// Both sides export the same keying material from their TLS session, and use it as the challenge. A proof is the HMAC
+// of the challenge and the sender's role, under the secret. An attacker in the middle has a separate session with each
+// side, and so two different challenges, which makes a relayed proof invalid. That is why the certificate needs no
+// verification.
+//
+// The dialer sends its proof first. The listener responds with its own under the same secret, or with zeros if it has
+// no such secret.
 const (
 	exporterLabel = "EXPORTER-kafka-gateway-peer-1"
 	roleDialer    = "dialer"
@@ -183,7 +188,8 @@ func (l *listener) acceptAll() {
 	}
 }
 
-// admit calls ended after the handshake.
+// admit authenticates a connection, and passes it to Accept. It calls ended once the handshake has succeeded or
+// failed.
 func (l *listener) admit(tcp net.Conn, ended func()) {
 	c, err := l.node.authenticate(tls.Server(tcp, l.tls), roleListener, l.node.secrets...)
 	ended()

@@ -29,8 +29,9 @@ func Place(gateways int, current [][]int, pinned ...Slot) [][]int {
 	return placed
 }
 
-// PlaceBeside is Place for some of the topics. load has the number of partitions that each gateway
-// leads in the others, which stay. If even is false, that is not enough, and Place has to decide.
+// PlaceBeside is Place for only some of the topics. The other topics stay where they are, and load has the number of
+// their partitions that each gateway leads. even reports whether the gateways' totals then differ by at most one. If
+// they do not, the caller has to use Place for all topics.
 func PlaceBeside(load []int, current [][]int, pinned ...Slot) (placed [][]int, even bool) {
 	return place(slices.Clone(load), current, pinned, false)
 }
@@ -62,8 +63,9 @@ func place(load []int, current [][]int, pinned []Slot, balance bool) (placed [][
 	return placed, shares.even()
 }
 
-// fill keeps a topic's pinned leaders, and the others within their quotas. It deals out the
-// remaining partitions in turn.
+// fill returns the leaders of one topic's partitions, given in quota how many of them each gateway is to lead. A
+// pinned partition keeps its leader, and so does any other while that leader has quota left. The remaining partitions
+// go to the gateways in turn. fill uses quota up.
 func fill(leaders, pins, quota []int) []int {
 	placed := slices.Repeat([]int{None}, len(leaders))
 	for _, i := range pins {

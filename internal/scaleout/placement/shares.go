@@ -7,8 +7,10 @@ import (
 )
 
 // cost is the change that a step makes to the three goals of a placement, most important first.
-// The nth partition of a gateway adds n to load, and its nth of one topic adds n to spread, so
-// both sums are lowest when the numbers are even.
+//
+// A gateway's nth partition adds n to load, and its nth partition of one topic adds n to spread. Both sums are
+// therefore lowest when the numbers are even: four partitions on two gateways cost (1+2)+(1+2) = 6 if they are split
+// evenly, and (1+2+3)+1 = 7 otherwise. moves counts the partitions that get a new leader.
 type cost struct{ load, spread, moves int }
 
 func (c cost) plus(d cost) cost { return cost{c.load + d.load, c.spread + d.spread, c.moves + d.moves} }
@@ -34,8 +36,12 @@ func (s *share) costOf(n int) cost {
 	return cost{spread: n}
 }
 
-// shares plans how many partitions of each topic each gateway leads. Its invariant is that no
-// other plan with the same loads is cheaper.
+// shares plans how many partitions of each topic each gateway leads. A gateway's load is its total over all topics.
+//
+// spreadTopics first spreads each topic evenly, which can leave the loads uneven. balance then passes partitions from
+// gateway to gateway. That may take a chain of transfers: A gives a partition of one topic to B, and B one of another
+// topic to C, so that only the loads of A and C change. The invariant is that no other plan with the same loads is
+// cheaper.
 type shares struct {
 	gateways int
 	all      []share // by topic, then gateway
@@ -116,6 +122,8 @@ func (s *shares) transferOf(topic, from, to int) (transfer, bool) {
 	return transfer{topic, s.nextCost(topic, to).minus(source.costOf(source.planned))}, from != to && source.planned > source.pinned
 }
 
+// offer adds a transfer at its current cost to the options, if it is possible. An earlier entry for the same transfer
+// stays in the heap until cheapest finds that it is outdated.
 func (s *shares) offer(topic, from, to int) {
 	if t, ok := s.transferOf(topic, from, to); ok {
 		heap.Push(&s.transfers[from*s.gateways+to], t)
@@ -150,6 +158,8 @@ func (s *shares) shift() bool {
 	if to == None {
 		return false
 	}
+	// Walk the chain backwards. Each transfer changes the cost of its topic's further transfers from and to both
+	// gateways, so those are offered again.
 	for h := hops[to]; h.from != None; to, h = h.from, hops[h.from] {
 		s.add(h.topic, h.from, -1)
 		s.add(h.topic, to, 1)
@@ -163,7 +173,11 @@ func (s *shares) shift() bool {
 	return true
 }
 
-// chains runs Bellman-Ford from all gateways at once. The invariant of shares rules out negative cycles.
+// chains returns, for each gateway, the last hop of the cheapest chain of transfers that ends there. A chain's cost
+// includes the load that its first gateway sheds, but not the load that its last one gains.
+//
+// It runs Bellman-Ford from all gateways at once. due marks the gateways whose outgoing transfers have to be examined
+// again. The invariant of shares rules out negative cycles.
 func (s *shares) chains() []hop {
 	hops, due := make([]hop, s.gateways), make([]bool, s.gateways)
 	for g := range hops {
