@@ -33,9 +33,9 @@ func ParsePort(text string) (port int, enabled bool, err error) {
 
 var errReserved = errors.New("the port belongs to one of the gateway's listeners")
 
-// listen opens the configured port, or else a free one: a gateway whose relay may be blocked by a firewall is
-// better than one that does not start. A standby has not opened its listeners yet, so the kernel takes their
-// ports for free.
+// listen opens the configured port, or else any free one. A firewall may block another port, but that is better than a
+// gateway that does not start. It avoids the ports in Config.Reserved: a standby has not opened its listeners yet, so
+// the kernel considers their ports free.
 func listen(ctx context.Context, c Config, log *zap.Logger) (net.Listener, error) {
 	socket, refused := new(net.ListenConfig).Listen(ctx, "tcp", c.Listen)
 	if refused == nil && !c.reserves(portOf(socket)) {

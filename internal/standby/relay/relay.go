@@ -6,9 +6,9 @@
 // listener and the client's address, and proves that it has the key. From then on it only copies
 // bytes. TLS, authentication, ACLs and limits therefore work as if the client had connected itself.
 //
-// Many clients try the next address of a name only if their connection is refused. So a standby opens
-// a port only while it can deliver: it first makes a connection without a client, which the active
-// gateway keeps for as long as that listener is open.
+// Many clients try the next address of a name only if their connection is refused. So a standby opens a listener's
+// port only while it can deliver connections. To know that, it first makes a watch connection, which has no client.
+// The active gateway keeps the watch connection open for as long as that listener is open.
 package relay
 
 import (
@@ -49,7 +49,8 @@ type Config struct {
 	Takeover time.Duration
 }
 
-// Relay has both sides, because a gateway changes its role. It outlives the gateway's fx graphs.
+// Relay is both the active gateway's side and the standby's, because a gateway changes its role while it runs. It
+// outlives the gateway's fx graphs.
 type Relay struct {
 	addresses map[string]string
 	own       contact
@@ -165,7 +166,7 @@ func acceptAll(ctx context.Context, socket net.Listener, permits chan struct{}, 
 	}
 }
 
-// hold returns when ctx or a connection without a client has ended.
+// hold blocks until ctx ends or a watch connection is closed. Nothing is ever sent on such a connection.
 func hold(ctx context.Context, conn net.Conn) {
 	defer closeAfter(ctx, conn)()
 	_, _ = conn.Read(make([]byte, 1))

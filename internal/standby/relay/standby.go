@@ -23,14 +23,15 @@ const (
 	// resetInterval is how often a standby checks that the active gateway has not dropped a client. It
 	// must exceed closeGrace.
 	resetInterval = 2 * time.Second
-	// maxUnconfirmed limits the clients of one port that wait for the active gateway, whose own limits cover
-	// the rest. Otherwise a frozen gateway's clients could use up the files that the takeover needs.
+	// maxUnconfirmed limits the clients of one port whose handshake the active gateway has not confirmed yet.
+	// Confirmed clients fall under that gateway's own limits. Without this one, the clients of a frozen gateway could
+	// use up the file descriptors that the standby needs to take over.
 	maxUnconfirmed = 16
 )
 
-// Follow relays connections to the gateway whose Contact active returns, or to none while that is nil.
-// known is false until the standby has found out. When stop returns, the ports are free for this gateway's
-// own listeners. r may be nil.
+// Follow relays connections to the active gateway, until stop is called. It polls active, which returns that gateway's
+// [Relay.Contact], or nil if there is none to relay to. known is false until the standby has found that out. When stop
+// returns, the ports are free for this gateway's own listeners. r may be nil.
 func (r *Relay) Follow(active func() (contact []byte, known bool)) (stop func()) {
 	if r == nil {
 		return func() {}
@@ -106,8 +107,8 @@ func (r *Relay) keepRelaying(ctx context.Context, key string, to contact, tried 
 	}
 }
 
-// relay keeps a port open for as long as the active gateway does. Its connections last until ctx ends,
-// so that a gateway that shuts down can finish their requests.
+// relay keeps a listener's port open for as long as the active gateway keeps the watch connection open. The relayed
+// connections outlast the port, until ctx ends, so that a gateway that shuts down can finish their requests.
 func (r *Relay) relay(ctx context.Context, key string, to contact, opened func()) error {
 	watch, err := to.dial(ctx, request{Listener: key})
 	if err != nil {
@@ -153,7 +154,8 @@ func join(ctx context.Context, client, server *net.TCPConn) {
 		_ = client.SetReadDeadline(time.Now())
 		endSoon()
 	})()
-	// If a client neither reads nor writes, both copies wait for it, and would never notice the other side.
+	// If a client neither reads nor writes, both copies can be blocked on the client. Neither would then notice that
+	// the active gateway has dropped the connection, so poll for that.
 	defer tasks.Repeat(resetInterval, func() {
 		if disconnected(server) {
 			endSoon()
