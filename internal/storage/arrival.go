@@ -6,8 +6,9 @@ import (
 )
 
 // This file tells a backend when the request that it is working for arrived. A lookup may have to confirm that the
-// gateway's cached state is current, for example with another gateway. A confirmation that was obtained after the
-// request's arrival is recent enough for all lookups of that request, so it need not be repeated.
+// gateway's cached state is current, for example by asking Iggy for its topics or for a partition's offsets. A
+// confirmation that was obtained after the request's arrival is recent enough for all lookups of that request, so it
+// need not be repeated.
 
 type arrivalKey struct{}
 

@@ -296,7 +296,8 @@ func (f *finisher) advise() {
 }
 
 // result returns the summary. Finish has ended any other run, so if a topic is left unfinished, selected or not, it
-// warns that nothing copies that topic any more. It does not if the gateway's replica is going to resume.
+// warns that nothing copies that topic any more. It does not if a later run has taken over, or if the gateway's replica
+// is going to resume.
 func (f *finisher) result(source cluster.Metadata, err error) (*act.Summary, error) {
 	for _, name := range slices.Sorted(maps.Keys(f.refusals)) {
 		if err == nil { // after an error, the refusals are not final

@@ -24,9 +24,10 @@
 // Records are compared in the background (act/internal/audit): by offset, or by key where either side may have
 // compacted them. The state remembers those offsets after cleanup.policy has changed.
 //
-// The state lists the items that a run has copied, and so owns. It is used only to decide what may be removed. Before a
-// run changes an item, it stores the item's key and a hash of its value. assess.Reconcile returns the changes that are
-// safe in any order. The run makes them and compares again, until no change is left or none succeeds.
+// The state lists the items that a run has copied, and so owns. It is used only to decide which of the target's items
+// may be overwritten or removed. Before a run changes an item, it stores the item's key and a hash of its value.
+// assess.Reconcile returns the changes that are safe in any order. The run makes them and compares again, until no
+// change is left or none succeeds.
 //
 // A source that was restored from a backup has outdated access (ACLs, quotas and users) and outdated commits. So before
 // a run changes access, or moves a commit back, it checks that the source still has the last copied records, its tail.

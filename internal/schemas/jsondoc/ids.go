@@ -107,7 +107,7 @@ type declaredID struct {
 	idUse
 	// anchor is set for an ID of the form URL#name whose URL is that of the enclosing schema. It is the name, and id is
 	// the URL alone.
-	anchor string // the fragment that id lacks, if id is that of the surrounding schema
+	anchor string
 }
 
 // idScope is what a subschema inherits from the schemas that enclose it.
@@ -129,8 +129,8 @@ func (x *idIndex) visit(value any, scope idScope) {
 		for _, item := range value {
 			x.visit(item, scope)
 		}
-	// Up to draft 7, a $ref ignores the ID beside it, and later it does not. So record its target for both bases.
 	case map[string]any:
+		// Up to draft 7, a $ref ignores the ID beside it, and later it does not. So record its target for both bases.
 		x.addReferences(value, scope)
 		scope = x.addID(value, scope)
 		x.addReferences(value, scope)

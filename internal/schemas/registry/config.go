@@ -14,7 +14,8 @@
 // same meaning. docs/reference/schemas.md defines that for each format, and lists the limits of schemas and records. In
 // two cases, the same meaning suffices for a registration too:
 //
-//   - The schema is invalid, but the registry has inherited one with its meaning. A refusal is the only alternative.
+//   - The registration would otherwise be refused, for example as incompatible, and the subject has a version with the
+//     same meaning. For an invalid schema, an inherited version of any subject will do.
 //   - The schema matches an older version of the subject, and not the latest. A new version would undo the later
 //     changes.
 //

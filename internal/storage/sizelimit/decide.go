@@ -12,9 +12,10 @@ const (
 	segmentDivisor = 32
 	// The store's size may miss the limit by 1/slackDivisor of the limit, if that saves copying.
 	slackDivisor = 16
-	// A topic with up to 1/smallDivisor of the limit is small, and loses nothing. The topics that are not spared also
-	// get at least that much together, even if the spared ones fill the limit. Otherwise their records would be deleted
-	// as they arrive, and the limit would still not be met.
+	// Plan.Small is at most 1/smallDivisor of the limit. It is less if the topics could not all keep that much within
+	// half of their room. The limit also leaves 1/smallDivisor of itself to the topics that are not spared together,
+	// even if the spared ones fill it. Otherwise their records would be deleted as they arrive, and the limit would
+	// still not be met.
 	smallDivisor = 10
 	// Active segments may have 1/activeDivisor of the space of the topics that are shortened.
 	activeDivisor = 8

@@ -29,7 +29,7 @@ func (l *Log) ClaimForGateway(ctx context.Context, claim Claim, generation int64
 }
 
 // ReplicaEndedSubject is the subject of the Problem which says that the replica was promoted. A run withdraws only the
-// problems of the topics that it copies. This subject looks like a partition of the state topic, so it stays.
+// problems of what it copies. This subject looks like a partition of the state topic, which no run copies, so it stays.
 const ReplicaEndedSubject = "__kafka_gateway_migration/end"
 
 // Ended reports whether the target must no longer follow its replica.source.

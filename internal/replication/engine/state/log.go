@@ -205,8 +205,8 @@ func (l *Log) Append(ctx context.Context, entries ...Entry) error {
 	return l.append(ctx, entries, maxRecord)
 }
 
-// AppendDerived is Append for entries that any process can derive from the target. A Log without a claim must not store them, so
-// it only applies them to its State.
+// AppendDerived is Append for entries that any process can derive from the target. A Log without a claim must not
+// store them, so it only applies them to its State.
 func (l *Log) AppendDerived(ctx context.Context, entries ...Entry) error {
 	if l.own.generation == 0 {
 		return l.State.apply(l.State.claimed, entries)

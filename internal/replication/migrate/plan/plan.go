@@ -271,7 +271,7 @@ func (p *planner) mayExceedRetentionBytes(source cluster.Configs, planned *Plann
 		return true
 	}
 	partitionBytes := planned.Bytes / int64(max(1, planned.Partitions))
-	// Retention never deletes a mirror's only segment, except on Iggy, which deletes single records.
+	// retention.bytes never deletes a mirror's only segment, except on Iggy, which deletes single records.
 	keptAsOnlySegment := p.SameOffsets() && !p.profile.Iggy && partitionBytes <= source.Int("segment.bytes")
 	return partitionBytes > limit && !keptAsOnlySegment
 }

@@ -19,7 +19,8 @@ func stricter(keyword string) *compat.Conflict {
 	return compat.Conflictf("the reader's %s is stricter than the writer's", keyword)
 }
 
-// holdsRange compares a pair of keywords such as minLength and maxLength.
+// holdsRange checks a pair of keywords such as minLength and maxLength, whose name is then "Length". bounds returns
+// their values in a schema.
 func holdsRange(name string, r *jsonschema.Schema, w jsonCase, bounds func(*jsonschema.Schema) (least, most *int)) *compat.Conflict {
 	least, most := bounds(r)
 	ensuresLeast := func(s *jsonschema.Schema) bool {

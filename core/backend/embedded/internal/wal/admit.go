@@ -46,8 +46,8 @@ type window struct {
 // add counts completed bytes.
 //
 // If syncs become slow, fewer bytes complete. That shrinks the window, so that even fewer complete. To break this
-// cycle, the window is stretched to what the volume stores during two of its latest syncs. But a sync may also be
-// slow because of the window's own bytes, so the stretch ends at slowWindow.
+// cycle, the window is stretched to what the volume stores in twice the time of its latest sync of a page. But a sync
+// may also be slow because of the window's own bytes, so the stretch ends at slowWindow.
 func (w *window) add(bytes int64, page volume.PageSyncs) {
 	now := time.Now()
 	span := max(windowTime, windowSyncs*page.Fastest).Seconds()
