@@ -1,10 +1,10 @@
 // Package clusterhealth examines a cluster as an ordinary Kafka client, and changes nothing.
 //
-// It presents the problems that the gateways list (see package problem), and adds what a client can
-// find out by itself. That is all there is for Kafka and for earlier releases.
+// It presents the problems that the gateways list (see package problem), and adds what a client can find out by
+// itself. Kafka and earlier releases list no problems, so for them the report has only the client's own findings.
 //
-// A check is OK only if it has seen all that it is about. What a refusal or a timeout keeps from it
-// is Unknown, which is not healthy.
+// A check is OK only if it has seen everything that it covers. If a refused permission or a timeout hides a part, the
+// result is Unknown, which is not healthy.
 package clusterhealth
 
 import (
@@ -89,6 +89,7 @@ const moveTime = time.Second
 // Check examines the cluster of a client that has connected to its first seed. Each request may take
 // requestTimeout, so that a gateway that hangs does not keep the others from being checked.
 func Check(ctx context.Context, client *kgo.Client, requestTimeout time.Duration) Report {
+	// If a partition may only be changing its leader, the cluster is examined once more after moveTime.
 	for again := false; ; again = true {
 		e := &examination{client: client, timeout: requestTimeout}
 		if err := e.run(ctx); err != nil {
@@ -112,9 +113,9 @@ type examination struct {
 	findings  []Finding
 	summary   map[string]string // the message of each check if it finds nothing
 	up        map[int32]string  // the addresses of the gateways that responded, by ID
-	stored    map[string]bool   // the topics that those have, whether or not the user may see them
+	stored    map[string]bool   // the topics on those gateways, whether or not the user may see them
 	explained map[string]bool   // the subjects for which a gateway lists a problem
-	unserved  bool              // one of those does not return its offsets
+	unserved  bool              // a partition with such a problem does not return its offsets
 	held      []partition       // the partitions in which a transaction is open
 	moving    bool              // a partition may only be changing its leader
 
@@ -169,6 +170,7 @@ func (e *examination) seed() timed { return timed{e.client.SeedBrokers()[0], e.t
 
 func (e *examination) gateway(id int32) timed { return timed{e.client.Broker(int(id)), e.timeout} }
 
+// add records a finding. One without a subject is recorded only once, although several gateways may cause it.
 func (e *examination) add(check string, status Status, subject, format string, args ...any) {
 	e.mu.Lock()
 	defer e.mu.Unlock()

@@ -22,8 +22,11 @@ type partition struct {
 
 func (p partition) String() string { return fmt.Sprintf("%s/%d", p.topic, p.index) }
 
-// checkPartitions has the leader of each partition return its offsets. A topic counts as hidden if
-// the metadata lacks it both before and after the gateways have listed it.
+// checkPartitions tests that each partition is served, by asking its leader for its offsets.
+//
+// It also reports the topics that are hidden from the user, which the gateways store but Metadata omits. A topic may
+// have been created or deleted during the check. So it counts as hidden only if it is missing both in before, the
+// metadata from before the gateways listed their topics, and in the current metadata.
 func (e *examination) checkPartitions(ctx context.Context, before *kmsg.MetadataResponse) {
 	m, err := e.metadata(ctx)
 	if err != nil {
@@ -63,8 +66,9 @@ func (e *examination) checkPartitions(ctx context.Context, before *kmsg.Metadata
 	e.summary[partitions] = english.Plural(count, "partition is", "partitions are") + " served"
 }
 
-// checkOffsets also finds the open transactions, which keep the stable offset below the end. It
-// reads the end first, so that records that arrive meanwhile do not look like one.
+// checkOffsets asks a leader for the offsets of its partitions. It also notes in e.held those with an open
+// transaction, whose last stable offset is below the end. It reads the end first, so that records that arrive between
+// the two requests do not look like an open transaction.
 func (e *examination) checkOffsets(ctx context.Context, leader int32, led []partition) {
 	const readUncommitted, readCommitted = 0, 1
 	ends, err := e.offsets(ctx, leader, led, readUncommitted)
@@ -117,6 +121,7 @@ func (e *examination) offsets(ctx context.Context, leader int32, led []partition
 	return found, nil
 }
 
+// notServed reports the error of a topic or partition, unless a problem that a gateway lists explains it already.
 func (e *examination) notServed(subject string, err error) {
 	switch {
 	case e.explained[subject]:

@@ -9,11 +9,12 @@ import (
 	"github.com/iggykafka/gateway/internal/health/problem"
 )
 
-// commitsPartition only presents a gateway's commits, so no problem names it.
+// commitsPartition is a view of the committed offsets, and not a stored partition. No problem names it, so a problem
+// of the storage is taken to explain its errors.
 const commitsPartition = topicname.ConsumerOffsets + "/0"
 
-// listProblems presents the problems of a gateway. listed is false for Kafka and for an earlier
-// release, of which only the other checks can tell anything.
+// listProblems adds the problems that a gateway lists to the findings, and notes which subjects they explain. listed
+// is false for Kafka and for an earlier release, which keep no such list.
 func (e *examination) listProblems(ctx context.Context, gateway kmsg.Requestor) (listed bool, err error) {
 	problems, listed, err := problem.Ask(ctx, gateway)
 	e.mu.Lock()
@@ -29,7 +30,7 @@ func (e *examination) listProblems(ctx context.Context, gateway kmsg.Requestor) 
 			e.storageListed[p.Gateway] = true
 			e.explained[commitsPartition] = true
 		case problem.GatewayDown:
-			if p.Message != problem.CannotJoin { // checkGateways finds the others at once, with their addresses
+			if p.Message != problem.CannotJoin { // checkGateways finds a gateway that is down sooner, and has its address
 				continue
 			}
 			e.explained[p.Subject()] = true

@@ -28,7 +28,9 @@ type openTransaction struct {
 // count only if they are still open afterwards, because a transaction can end at any moment.
 func (e *examination) checkTransactions(ctx context.Context) {
 	e.summary[transactions] = "none is hanging"
-	// A listed problem, such as a full disk, need not keep a partition from returning its offsets.
+	// A partition that has not returned its offsets may hide an open transaction. A finding with Since is a problem
+	// that a gateway lists, such as a full disk. Its partition may still have returned its offsets, so it counts only
+	// through e.unserved.
 	if e.unserved || slices.ContainsFunc(e.findings, func(f Finding) bool { return f.Check == partitions && f.Since.IsZero() }) {
 		e.add(transactions, Unknown, "", "not all partitions can be checked")
 	}
@@ -66,7 +68,7 @@ const abortAdvice = "kafka-transactions.sh abort ends it"
 // ending are the states in which Kafka no longer lists the partitions that have their marker.
 var ending = []string{"PrepareCommit", "PrepareAbort"}
 
-// openTransactions asks the leaders of the partitions that have any.
+// openTransactions asks the leaders of the partitions in e.held for the transactions that are open there.
 func (e *examination) openTransactions(ctx context.Context) (open []openTransaction) {
 	requests := map[int32]*kmsg.DescribeProducersRequest{}
 	for _, p := range e.held {

@@ -32,8 +32,9 @@ type Service struct {
 	// Addresses are URLs, of which only those with https count, or tls://host:port.
 	Addresses  []string
 	ServerName string
-	// CA and Certificate are PEM files. Check reads them at once, like the gateway's clients, so a
-	// renewed file does not hide that the old one is still in use. RereadsCA is the exception.
+	// CA and Certificate are PEM files. The gateway's clients read them only when they are created, so Check reads
+	// them only once too. Otherwise a renewed file would hide that the old certificate is still in use. RereadsCA is
+	// for a client that does read its CA again.
 	CA, Certificate string
 	RereadsCA       bool
 	// TokenFile holds a bearer token. Only a JSON Web Token shows its expiry.
@@ -112,7 +113,8 @@ func (t Times) addServer(ctx context.Context, u *url.URL, config *tls.Config) er
 	if err != nil {
 		return fmt.Errorf("%s: %w", u.Host, err)
 	}
-	// With a renewed or cross-signed CA there are several chains, and one is enough.
+	// With a renewed or cross-signed CA there are several chains, and the server is trusted while any of them is
+	// valid. So report the chain whose first CA certificate to expire does so last.
 	byExpiry := func(a, b *x509.Certificate) int { return a.NotAfter.Compare(b.NotAfter) }
 	issuers := func(chain []*x509.Certificate) []*x509.Certificate { return chain[min(1, len(chain)-1):] }
 	best := slices.MaxFunc(chains, func(a, b []*x509.Certificate) int {

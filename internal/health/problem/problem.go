@@ -154,11 +154,12 @@ type Prober interface {
 	ProbeWrite(context.Context, backend.Partition) error
 }
 
-// ErrUntested means that a write has failed in a way that only another one can test.
+// ErrUntested is returned by ProbeWrite if a write has failed, and only another real write can show whether the cause
+// has ended.
 var ErrUntested = errors.New("only a write can tell")
 
-// ErrOnlyWritesFail is ErrUntested for writes that have failed while the storage responded otherwise,
-// even if they have made the backend's health check fail.
+// ErrOnlyWritesFail is ErrUntested for a storage that fails writes, but responds to other calls. If the backend's
+// health check fails too, the failed writes are the reason, and not a wider outage.
 var ErrOnlyWritesFail = fmt.Errorf("%w: nothing else fails", ErrUntested)
 
 // Wrap puts the [Lister] around a backend and its decorators, if it has any.

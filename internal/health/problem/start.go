@@ -7,8 +7,11 @@ import (
 	"github.com/iggykafka/gateway/core/backend"
 )
 
-// A log's start moves up when retention or a request deletes records, and also when its first files are lost.
-// A replica must follow only the former, and this list is what tells it the difference.
+// This file tells a replica why the start of its source's log has moved up. Retention and requests move the start on
+// purpose, and the replica then deletes the same records. But the start also moves if the log's first files are lost,
+// and then the replica has to keep its copy. The list of problems shows the difference.
+//
+// A start is unaudited while the backend has not yet found out which of the two has happened.
 
 // AcceptLostStart ends the remedy for a log that has lost its first records.
 const AcceptLostStart = "save a replica's copy of the records and give them up with topics accept-loss"

@@ -7,11 +7,12 @@ import (
 	"github.com/iggykafka/gateway/core/backend"
 )
 
-// Stranded returns why the backend cannot be expected to work again without an operator, and otherwise
-// nil. The server lets go of its clients meanwhile. It does no I/O.
+// Stranded returns an error if the backend cannot be expected to work again without an operator, because it needs a
+// mount or a restart. Otherwise it returns nil. While the backend is stranded, the server lets go of its clients. It
+// does no I/O.
 type Stranded func() error
 
-// StrandedBy looks for such a cause in a health check that does no I/O.
+// StrandedBy returns a Stranded that examines the error of a health check. That check must do no I/O.
 func StrandedBy(health backend.Health) Stranded {
 	return func() error {
 		err := health.Healthy(context.Background())

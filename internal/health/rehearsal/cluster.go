@@ -77,8 +77,9 @@ func (c *cluster) withClient(ctx context.Context, use func(*kgo.Client) error, o
 	return use(client)
 }
 
-// retryTimeout allows a commit no retry, which would overwrite the evidence that the outage has lost
-// earlier ones. To franz-go, zero means no limit.
+// retryTimeout returns for how long the client retries a request. An offset commit gets no retry: if an outage has
+// lost earlier commits, a retry that succeeds would overwrite the evidence. Its timeout is a nanosecond, because
+// franz-go takes zero for no limit.
 func retryTimeout(key int16) time.Duration {
 	if kmsg.Key(key) == kmsg.OffsetCommit {
 		return time.Nanosecond

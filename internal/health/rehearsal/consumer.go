@@ -60,9 +60,10 @@ func (w *workload) consume(ctx context.Context) error {
 
 // checkAndCommit commits the results of a poll that started at began.
 //
-// A commit hides that an earlier one was lost. So each follows a successful read of the group's
-// offsets. A broker can also hold a commit while its storage fails and returns, so each covers only
-// every other partition, and leaves the rest as evidence.
+// A new commit would hide that the cluster has lost an earlier one. So the group's offsets are read and recorded
+// before each commit. That is not enough, because a broker can hold a commit back while its storage fails and returns,
+// and apply it on top of the loss. So the even and the odd partitions are committed separately, and the half that is
+// not being committed keeps the evidence.
 func (w *workload) checkAndCommit(ctx context.Context, client *kgo.Client, next map[int32]kgo.EpochOffset, began time.Time) error {
 	for parity := range int32(2) {
 		half := maps.Clone(next)

@@ -51,7 +51,7 @@ type monitor struct {
 	errs          map[work]error // the last error since the client's last progress
 	leaders       map[int32]int32
 	interruptions []Interruption
-	evidence      time.Time // the latest of the open interruption, or zero
+	evidence      time.Time // the time of the open interruption's latest evidence; zero if none is open
 	running       time.Time // when this process was last seen to run
 	resumed       time.Time // the end of a suspension from which the clients have yet to recover, or zero
 	suspended     time.Duration
@@ -69,6 +69,7 @@ func newMonitor(partitions int32, period time.Duration) *monitor {
 	return m
 }
 
+// arm begins to count interruptions and pauses, once the clients have started.
 func (m *monitor) arm() {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -83,7 +84,9 @@ func (m *monitor) restartPauses() {
 	}
 }
 
-// noticeSuspension must precede each judgment, because any goroutine can be the first to run again.
+// noticeSuspension detects that this process has been suspended, by a long gap since its previous call. Every method
+// that judges a pause or a failed connection calls it first, because any goroutine can be the first to run again. The
+// caller holds mu.
 func (m *monitor) noticeSuspension() {
 	gap := elapsed(m.running)
 	m.running = time.Now()
@@ -138,6 +141,7 @@ func (m *monitor) announce(event string) {
 	m.events = append(m.events, event)
 }
 
+// interrupt notes evidence that something broke, and opens an interruption unless one is open. The caller holds mu.
 func (m *monitor) interrupt(cause string) {
 	if !m.armed {
 		return

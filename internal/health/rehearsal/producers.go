@@ -18,11 +18,12 @@ const (
 	transactionTimeout = 30 * time.Second
 )
 
-// numbering returns the values of a new producer.
+// numbering returns a function that yields the values for a new producer's records, in order.
 func (w *workload) numbering() (next func() anomaly.Value) {
 	v := anomaly.Value{Producer: int(w.producers.Add(1))}
 	return func() anomaly.Value {
 		v.Sequence++
+		// A record's size follows from its sequence number. If the topic refuses large records, skip their numbers.
 		if isLarge(v) && w.onlySmall.Load() {
 			v.Sequence++
 		}
@@ -69,8 +70,9 @@ func (w *workload) produce(ctx context.Context) error {
 func (w *workload) transact(ctx context.Context) error {
 	next, count := w.numbering(), 0
 	failed := func(step anomaly.Step, began time.Time, err error) error {
-		// An InitProducerId request that was abandoned during an outage may arrive late, and fence a
-		// new client. A refusal that persists is still noticed, as a client that does not recover.
+		// A client that has not completed a transaction yet may be fenced through no fault of the cluster: an
+		// InitProducerId request that was abandoned during an outage can arrive late. So its error is not recorded as
+		// a failure. A refusal that persists is still noticed, as a client that does not recover.
 		if count == 0 {
 			return err
 		}
@@ -84,6 +86,7 @@ func (w *workload) transact(ctx context.Context) error {
 		if err := client.BeginTransaction(); err != nil {
 			return failed(anomaly.Initialize, time.Time{}, err)
 		}
+		// The transaction is recorded on every return, with the outcome that it has reached by then.
 		defer w.recorder.update(func(h *anomaly.History, done *Counts) {
 			h.Transactions = append(h.Transactions, transaction)
 			if transaction.Outcome == anomaly.Committed {

@@ -38,7 +38,8 @@ func encode(v anomaly.Value, partition int32) *kgo.Record {
 	return &kgo.Record{Partition: partition, Key: key, Value: fmt.Appendf(nil, `{"id":"%s","padding":"%s"}`, key, padding)}
 }
 
-// decode returns a value that nobody sent unless the record is exactly what encode returns.
+// decode is the inverse of encode. If the record is not exactly what encode returns, it gets a value that no producer
+// has sent, which the checker reports as a phantom.
 func decode(r *kgo.Record) anomaly.Record {
 	var v anomaly.Value
 	_, err := fmt.Sscanf(string(r.Key), "%d/%d", &v.Producer, &v.Sequence)

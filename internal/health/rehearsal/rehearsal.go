@@ -175,7 +175,8 @@ func (r *run) awaitProgress(ctx context.Context) error {
 	return r.monitor.stalled(since)
 }
 
-// readLastOffsets checks the commits that the consumer has not: its last, and all before a stall.
+// readLastOffsets records the group's offsets once more. The consumer reads them only before it commits, so no read
+// has yet followed its last commit before it stopped or stalled.
 func (r *run) readLastOffsets(ctx context.Context) error {
 	return r.cluster.retry(ctx, func(client *kgo.Client) error { return r.cluster.readOffsets(ctx, client, r.recorder) })
 }

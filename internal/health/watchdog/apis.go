@@ -78,7 +78,8 @@ func expectsResponse(req kmsg.Request) bool {
 	return !ok || produce.Acks != 0
 }
 
-// part is a partition in a request or response, or the rest of a response.
+// part is one partition of a request or response. It can also be the result of a response as a whole, and then has
+// only a code and a message.
 type part struct {
 	topic   string
 	topicID [16]byte
@@ -117,7 +118,8 @@ func eachRequested(req kmsg.Request, visit func(part)) {
 	}
 }
 
-// eachAnswered visits those partitions in a response, and returns the result of the rest.
+// eachAnswered visits the partitions in the response to a request about records. It returns the result of the response
+// as a whole, apart from those partitions.
 func eachAnswered(e *problem.Exchange, visit func(part)) (rest part) {
 	switch resp := e.Response.(type) {
 	case *kmsg.ProduceResponse:

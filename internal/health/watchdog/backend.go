@@ -9,7 +9,8 @@ import (
 	"github.com/iggykafka/gateway/internal/filerange/rangelog"
 )
 
-// watched is a backend whose calls a watchdog sees.
+// watched wraps a backend, and reports its calls and their results to the watchdog's callMonitor. It also has the
+// watchdog's own methods, so that backend.As finds the problem.Lister and the observers.
 type watched struct {
 	backend.Backend
 	*watchdog

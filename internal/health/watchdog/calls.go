@@ -26,7 +26,8 @@ type callMonitor struct {
 
 func (m *callMonitor) now() alarm.Ticks { return m.tracker.now.Load() }
 
-// watch runs a call.
+// watch runs a call of the backend, and observes its result, even if it panics. Meanwhile the call is registered as in
+// flight, so that recordOverdue finds it if it hangs.
 func (m *callMonitor) watch(ctx context.Context, c *call, run func() error) {
 	c.began = m.now()
 	shard, slot := m.inFlight.add(c)
@@ -47,8 +48,9 @@ func result[T any](ctx context.Context, m *callMonitor, c *call, run func() (T, 
 	return value, err
 }
 
-// lookedUp notes and returns the error of a lookup. Those are too frequent and too short to be
-// registered. One that hangs shows when its client leaves, and a probe ends its alarm.
+// lookedUp observes the error of a lookup, and returns it. Lookups are too frequent and too short to be registered as
+// in flight, and their successes are not recorded either. So a lookup that hangs is noticed only when its client
+// leaves, and its alarm is ended by a probe.
 func (m *callMonitor) lookedUp(ctx context.Context, s subject, began alarm.Ticks, err error) error {
 	if err != nil {
 		m.observe(ctx, &call{subject: s, began: began}, err)
@@ -71,7 +73,7 @@ func (m *callMonitor) observe(ctx context.Context, c *call, err error) {
 		})
 	case v == failed:
 		cause.Note(ctx, err)
-	case v == unexplained, errors.Is(err, backend.ErrMirror): // a probe decides the first, and the second is intended
+	case v == unexplained, errors.Is(err, backend.ErrMirror): // a probe judges an unexplained error; a mirror refuses on purpose
 		cause.Note(ctx, cause.ByClient(err))
 	}
 	if v != refused {

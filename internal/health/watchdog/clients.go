@@ -32,8 +32,9 @@ type clientMonitor struct {
 	tracker *tracker
 	topics  *topics
 	seed    maphash.Seed
-	// deadlines has, for each operation, when one of its requests in flight will have hung, or 0.
-	// That sample finds a deadlock, and needs no registry of all requests.
+	// deadlines times one request in flight for each operation. An element is the tick from which that request counts
+	// as hung, or 0 if none is being timed. One sample is enough to find a deadlock, and avoids a registry of all
+	// requests.
 	deadlines [operationCount]atomic.Int64
 }
 
@@ -73,10 +74,12 @@ func (m *clientMonitor) End(ctx context.Context, ticket problem.Ticket, e proble
 			m.tracker.succeeded(&call{subject: subject{op: r.op}})
 		}
 	}
+	// busy is the request's duration without the wait that its client has asked for.
 	busy := e.Took - e.Waited
 	if r.op == opFetch { // it also calls the backend while it waits for records
 		busy = e.Took - r.maxWait
 	}
+	// In the usual case, the request has succeeded in time, and there is no alarm that its success could end.
 	if e.Code == 0 && e.Err == nil && busy <= overdueTime && !m.tracker.tracks(r.op) {
 		return
 	}
@@ -102,6 +105,8 @@ func (m *clientMonitor) clientOf(r request, e *problem.Exchange) uint64 {
 // judge records a request. One that is late counts as failed only if its client has given up.
 func (m *clientMonitor) judge(ctx context.Context, c call, e *problem.Exchange, late bool) {
 	noted := cause.Since(ctx, e.Began)
+	// left means that the client has disconnected while it waited for the response. blameless means that nothing
+	// suggests that the client has caused the failure.
 	left := ctx.Err() != nil && expectsResponse(e.Request)
 	blameless := !cause.IsClient(noted) && !cause.IsClient(e.Err) && !timedOutEarly(e)
 	switch {
@@ -116,7 +121,7 @@ func (m *clientMonitor) judge(ctx context.Context, c call, e *problem.Exchange, 
 	case !blameless:
 	case !e.Refused:
 		m.recordAll(c, e, e.Err)
-	case noted != nil: // with acks=0, that is how a filter asks for a retry
+	case noted != nil: // with acks=0, a filter asks for a retry by closing the connection
 		m.recordAll(c, e, noted)
 	}
 }
@@ -153,12 +158,14 @@ func (m *clientMonitor) recordAll(c call, e *problem.Exchange, err error) {
 	}
 }
 
+// judgeResponse records the result of each partition in a response, and that of the response as a whole. It leaves out
+// the errors that are the client's fault. noted is the error behind the codes, if package cause has one.
 func (m *clientMonitor) judgeResponse(c call, e *problem.Exchange, noted error, blameless bool) {
 	judge := func(p part) (counts bool, _ error) {
 		switch v := judgeCode(c.op, p.code); {
 		case v == succeeded:
 			return m.tracker.tracks(c.op), nil
-		case cause.IsSharedLimit(noted): // its code is also that of a request that is too large by itself
+		case cause.IsSharedLimit(noted): // it counts, although its code is that of a request that is too large
 		case v == refused, !blameless, p.message == problem.AwaitsEarlierBatch:
 			return false, nil
 		case v == unexplained && (c.op == opProduce || c.op == opOtherRequests): // these clients do not retry it

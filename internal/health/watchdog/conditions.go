@@ -21,7 +21,8 @@ const (
 	lastingSaturation = time.Minute
 )
 
-// saturated is about the gateway and not its partitions, so that it explains no failure of those.
+// saturated is the cause for a volume at its limit. Its subject is the gateway, and not the partitions, so that it
+// does not suppress their alarms.
 var saturated = problem.Cause{
 	Kind: problem.VolumeSaturated, Message: "makes producers wait, because its volume is at its limit",
 	Remedy: "give the volume more operations per second or more bandwidth, or produce less, in larger batches or to fewer partitions",
@@ -54,7 +55,8 @@ func (c *conditions) WatchCertificates(listener string, certificates problem.Cer
 	c.certificates[listener] = certificates
 }
 
-// sample takes the conditions that are normal for a short time, and adds the backend's health check.
+// sample replaces the sampled conditions with found, and adds the backend's health check if that fails. Such
+// conditions are normal for a short time, so list reports them only after gracePeriod.
 func (c *conditions) sample(ctx context.Context, found []finding) {
 	if err := backend.Healthy(ctx, c.store); err != nil {
 		found = append(found, finding{everywhere: true, Cause: problem.Cause{

@@ -14,6 +14,10 @@
 //     client's identity and records, so such a problem ends with a success, or expires. If the
 //     backend was slow, it also ends when that has recovered.
 //
+// A subject is what can fail: an operation, with its partition or listener if it has one (subject.go). The tracker
+// keeps an alarm for each subject that is failing (tracker.go). A finding is a condition or a firing alarm, and the
+// findings with the same cause are listed as one problem (findings.go).
+//
 // A request or call that succeeds costs a few atomic operations, unless its subject has an alarm.
 //
 // Time is counted in ticks of a second. A call therefore reads no clock, and the time in which the

@@ -37,7 +37,8 @@ type finding struct {
 	needsWrite bool
 }
 
-// coverage is what some problems explain.
+// coverage is the set of subjects whose failures are explained by problems that are already listed. The alarms of
+// those subjects are suppressed.
 type coverage struct {
 	everything bool
 	requests   bool // the metadata or the controller fails, which any request may need

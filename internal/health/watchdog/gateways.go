@@ -41,8 +41,8 @@ func (g *gateways) coordinates() bool {
 	return g.roles == nil || g.roles.Membership().Controller == g.self
 }
 
-// sample returns what is missing among the gateways. Only the controller reports what all of
-// them see, so that the cluster lists it once.
+// sample returns the findings about a missing controller, absent gateways, and partitions without a leader. All
+// gateways see the last two, but only the controller reports them, so that the cluster lists each once.
 func (g *gateways) sample(ctx context.Context, topics *topics) []finding {
 	if g.roles == nil {
 		return nil
@@ -66,7 +66,8 @@ func (g *gateways) sample(ctx context.Context, topics *topics) []finding {
 	return found
 }
 
-// whyAbsent calls a gateway, whose listener for the others stays open while it tries to join.
+// whyAbsent tells a gateway that is down from one that runs but cannot join. It calls the gateway's last known
+// address, because the listener for other gateways stays open while a gateway tries to join.
 func (g *gateways) whyAbsent(ctx context.Context, id int32) problem.Cause {
 	address := g.addresses[id]
 	if address == "" {

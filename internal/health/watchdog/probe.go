@@ -21,7 +21,8 @@ const (
 	maxProbeBytes = 1 << 20
 )
 
-// prober tests the calls of the backend that have an alarm. For a request, it times a lookup.
+// prober runs the probes of alarms. It tests a call of the backend by repeating it, or with a dry run. A client's
+// request cannot be repeated, so for that it only measures how long the backend takes for a lookup.
 type prober struct {
 	store     backend.Backend
 	decorated bool
@@ -51,7 +52,8 @@ func (p *prober) run(ctx context.Context, due dueProbe) {
 		return
 	}
 	p.tracker.probed(due, p.judge(due, err), err)
-	// If lookups are slow too, the cause is not one that only a real write can test.
+	// If the probe of an append has timed out and lookups are slow too, the whole backend lags. That excuses the
+	// alarm, which then needs no real write to end.
 	if due.op == opAppend && errors.Is(err, errOverdue) && p.timeLookup(ctx, due.partition) >= alarm.Slow {
 		p.tracker.excuse(due)
 	}
@@ -127,8 +129,10 @@ func (p *prober) probe(ctx context.Context, c call) (err error) {
 	return err
 }
 
-// probeWrite is a dry run, because a record or marker of our own would take an offset. A decorator
-// that refuses bad records refuses the probe's too, but has nothing to refuse in an empty batch.
+// probeWrite tests writes with a dry run, because a record or marker of our own would take an offset. A decorator that
+// validates records may refuse the dry run's record, so the run is then repeated with an empty batch.
+// ErrInvalidTxnState is the expected refusal, and means that the batch has come as far as it can. The backend's
+// Prober, if it has one, then tests the storage itself.
 func (p *prober) probeWrite(ctx context.Context, partition backend.Partition) error {
 	err := p.dryRun(ctx, partition, 1)
 	if judgeError(err, p.decorated) == unexplained {

@@ -81,11 +81,12 @@ type call struct {
 	offset   int64
 	maxBytes int
 	name     string           // of a group, or of a kind of entries
-	batches  []backend.Append // replace the partition of an append
+	batches  []backend.Append // of an append in flight, which may have several partitions
 }
 
-// retries reports whether a call is another attempt at a failed one. A consumer at another offset
-// says little about one that is stuck, and so does a producer whose schema a plugin has cached.
+// retries reports whether c is another attempt at the failed call, so that its success ends the alarm. Other successes
+// prove little. A consumer at another offset may succeed while one is stuck, and a producer whose schema a plugin has
+// cached may succeed while others fail.
 func (c *call) retries(failed *call) bool {
 	return c.offset == failed.offset && c.client == failed.client
 }

@@ -13,11 +13,11 @@ const tick = time.Second
 // entry is the alarm of a subject.
 type entry struct {
 	alarm   alarm.Alarm
-	call    call      // the one whose success ends it
+	call    call      // the failed call; a successful retry of it ends the alarm
 	err     error     // the latest
 	since   time.Time // zero until it is first listed
 	probing bool
-	overdue bool // one of its calls was
+	overdue bool // one of its calls has taken longer than the constant overdue
 }
 
 // tracker keeps an alarm for each subject that has had no success since a call ended badly. It does no I/O.
@@ -25,7 +25,8 @@ type tracker struct {
 	// ours reports whether a subject is this gateway's to serve.
 	ours func(subject) bool
 	now  atomic.Int64
-	// These count the entries by operation, and also by a hash of their partition, so that a success rarely takes mu.
+	// open and hints count the entries, so that a success can usually see without mu that it has no alarm to end. open
+	// counts them by operation, and hints by operation and a hash of the partition.
 	open  [operationCount]atomic.Int32
 	hints [operationCount][256]atomic.Int32
 
@@ -44,7 +45,8 @@ func (t *tracker) hint(s subject) *atomic.Int32 {
 // tracks reports whether an operation has any alarm.
 func (t *tracker) tracks(op operation) bool { return t.open[op].Load() != 0 }
 
-// succeeded takes a call that has succeeded.
+// succeeded records a successful call. A retry of the failed call ends the subject's alarm. The success of another
+// client's request counts only as a passed probe.
 func (t *tracker) succeeded(c *call) {
 	if t.hint(c.subject).Load() == 0 {
 		return
@@ -78,7 +80,9 @@ func (t *tracker) record(c *call, v verdict, err error) {
 	if v == abandoned {
 		return
 	}
-	// A probe must repeat a call that has really failed. Of several clients, the latest is the most likely to retry.
+	// Choose the call that the entry remembers. An unconfirmed alarm may have one that was only abandoned, but a probe
+	// must repeat a call that has really failed. For requests, take the latest, whose client is the most likely to
+	// retry.
 	if e.alarm.State() == alarm.Unconfirmed || c.op.ofClients() {
 		e.call, e.err = *c, err
 	}
@@ -175,8 +179,9 @@ func (t *tracker) forget(s subject) {
 	}
 }
 
-// appendFiring suppresses the alarms of one source that the listed problems explain, and adds those
-// that still fire. With excused, there is a wider outage, which need not be listed yet.
+// appendFiring adds the firing alarms of one source to listed: those of requests and connections if ofClients is true,
+// and otherwise those of backend calls. It first suppresses the alarms that the findings in listed explain. excused
+// says that there is a wider outage, which need not be listed yet.
 func (t *tracker) appendFiring(listed []finding, ofClients, excused bool) []finding {
 	explained := coverageOf(listed)
 	t.mu.Lock()
@@ -190,7 +195,7 @@ func (t *tracker) appendFiring(listed []finding, ofClients, excused bool) []find
 			e.alarm.Suppress(now)
 		case excused:
 			e.alarm.Excuse(now)
-		case s.op == opFetch && e.overdue: // it needs several calls, so it can time out although each succeeds
+		case s.op == opFetch && e.overdue: // a Fetch makes several calls, and can time out although each succeeds
 			e.alarm.Unsuppress(now)
 		}
 		if e.alarm.State() != alarm.Firing {

@@ -48,11 +48,11 @@ func judgeCode(op operation, code int16) verdict {
 		kerr.CoordinatorLoadInProgress, kerr.ConcurrentTransactions, kerr.ShareSessionLimitReached:
 		return failed
 	case kerr.NotLeaderForPartition, kerr.LeaderNotAvailable, kerr.NotCoordinator:
-		if op != opOtherRequests { // which have no subject by which to tell
+		if op != opOtherRequests { // other requests have no subject that tells whether this is the right gateway
 			return failed
 		}
 	case kerr.CorruptMessage:
-		if op == opFetch { // a producer has sent the batch itself
+		if op == opFetch { // in a Produce response, it would be about the client's own batch
 			return failed
 		}
 	case kerr.UnknownServerError:
@@ -77,7 +77,8 @@ func judgeError(err error, decorated bool) verdict {
 	return v
 }
 
-// judgeCall is judgeError for a call of an age, whose client may have left. It also returns the error to report.
+// judgeCall is judgeError for a call whose client may have left. If it has left, the call counts as failed only if it
+// was overdue by then, and otherwise as abandoned. judgeCall also returns the error to report.
 func judgeCall(ctx context.Context, err error, age alarm.Ticks, decorated bool) (verdict, error) {
 	switch v := judgeError(err, decorated); {
 	case v == refused, ctx.Err() == nil:

@@ -195,9 +195,9 @@ func (c *checker) checkAtomicity() {
 	}
 }
 
-// checkCommits compares each read of a committed offset with the highest offset that was
-// known to be committed before the read began. A lower offset is correct only if a
-// consumer tried to commit it, and that commit may have been the later one.
+// checkCommits checks that no committed offset goes back. For each read of a committed offset, the floor is the
+// highest offset that was known to be committed before the read began. A read below the floor is correct only if a
+// consumer tried to commit that lower offset, and that commit may have taken effect after the floor's.
 func (c *checker) checkCommits() {
 	attempts := map[Position][]Commit{}
 	var known []Commit
@@ -220,6 +220,7 @@ func (c *checker) checkCommits() {
 
 	highest := map[int32]Commit{}
 	for _, read := range reads {
+		// Raise the floors with the commits that had taken effect before this read began.
 		for ; len(known) > 0 && known[0].End < read.Start; known = known[1:] {
 			if floor, ok := highest[known[0].Partition]; !ok || known[0].Offset > floor.Offset {
 				highest[known[0].Partition] = known[0]
@@ -270,6 +271,7 @@ func (c *checker) checkCopies() {
 
 // checkRestores requires each key to have its last committed value, or a later undecided one.
 func (c *checker) checkRestores() {
+	// possible has the values that each key may have after the first applied updates. "" means that it is absent.
 	possible, applied := map[string][]string{}, 0
 	for _, restore := range c.Restores {
 		for _, u := range c.Updates[applied:restore.Updates] {

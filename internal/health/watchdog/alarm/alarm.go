@@ -6,9 +6,14 @@
 //	      abandoned         failure     failures     another problem
 //	        call                        for Grace     has the cause
 //
-// A success of the call that failed ends an alarm, so its host then drops it. But clients give up,
-// and silence is no sign of health. An alarm therefore also takes the results of probes, and its
-// [Probing] says how much those prove.
+// A call is an attempt at the operation on behalf of a client, and a probe is a test that the watchdog makes itself.
+// The host is the code that keeps the alarms and feeds them events, which is package watchdog.
+//
+// When the call that failed succeeds, the alarm is over, and the host drops it. But clients give up, and silence is no
+// sign of health. An alarm therefore also takes the results of probes, and its [Probing] says how much those prove.
+//
+// A wider outage, such as a backend that fails its health check, excuses an alarm: the calls have probably failed only
+// because of it. If that outage is listed as a problem, it also suppresses the alarm.
 //
 // On a slow backend, requests time out although single calls and probes pass. So an alarm also lasts
 // while its probes are slow, and one about requests ends when they are quick again.
@@ -22,7 +27,8 @@ type Ticks = int64
 const (
 	// Grace is how long an operation must keep failing to be a problem. A normal failover is shorter.
 	Grace Ticks = 30
-	// Quiet is how long no call may fail before a probe that differs from the calls ends an alarm.
+	// Quiet is how long calls must go without a failure before weak evidence ends an alarm, such as a passed probe
+	// that does not do all that the calls did.
 	Quiet Ticks = 20
 	// Retention is how long an alarm outlasts its last failure if nothing can confirm or end it.
 	Retention Ticks = 300
@@ -58,7 +64,8 @@ const (
 	Repeat Probing = iota
 	// DryRun does as much of a write as leaves no trace, and may miss the cause.
 	DryRun
-	// Passive cannot repeat the call, so its probes are only Timed. The successes of other clients count as Passed.
+	// Passive is for an operation that the watchdog cannot repeat, such as a client's request. Its probes only measure
+	// the backend's speed, and have the result Timed. The success of another client counts as Passed.
 	Passive
 )
 
@@ -72,14 +79,16 @@ const (
 	Passed
 	// Inconclusive means that only a real write can test the cause.
 	Inconclusive
-	// WritesFail is Inconclusive, and the writes themselves have caused any outage that excused them.
+	// WritesFail is like Inconclusive, but also says that only writes fail. An outage that seemed to excuse the alarm
+	// was then caused by those writes, and is no excuse.
 	WritesFail
 	// Rejected means that a plugin has given the probe the same error as the calls. The error thus
 	// does not depend on their records, but it may still be the plugin's policy.
 	Rejected
 	// Timed says nothing but how long the backend has taken.
 	Timed
-	// missed is Passed, although later calls have failed. Unlike Inconclusive, it does not show that the storage fails.
+	// missed replaces Passed when a call fails after the probe has passed, which shows that probes miss the cause.
+	// Unlike Inconclusive, it does not show that the storage fails.
 	missed
 )
 
@@ -90,14 +99,16 @@ func (r Result) needsWrite() bool { return r == Inconclusive || r == missed }
 type Alarm struct {
 	probing Probing
 	state   State
-	// first and last bound the failures.
+	// first is when the failures began, and last is the time of the latest.
 	first, last Ticks
 	// probe is the latest result, from probedAt.
 	probe    Result
 	probedAt Ticks
-	// slowAt is when a probe was last slow, or 0 if calls have gone on failing without that.
+	// slowAt is when a probe was last slow. A call that fails more than Quiet after that resets it to 0, because
+	// slowness is then not the cause.
 	slowAt Ticks
-	// excusedUntil is when a wider outage has ended, or 0 if a later call has failed too.
+	// excusedUntil is the time until which a wider outage excuses failures. A call that begins later and fails too
+	// resets it to 0.
 	excusedUntil Ticks
 }
 
@@ -139,6 +150,7 @@ func (a *Alarm) CallRejected(now, began Ticks) (counted bool) {
 	return true
 }
 
+// fail notes the failure of a call or probe. It makes the alarm Pending or Firing, unless that is still suppressed.
 func (a *Alarm) fail(now, began Ticks) {
 	if a.state == Unconfirmed {
 		a.first = began
@@ -156,6 +168,7 @@ func (a *Alarm) fail(now, began Ticks) {
 	}
 }
 
+// lasts reports whether the failures span at least Grace.
 func (a *Alarm) lasts() bool { return a.last-a.first >= Grace }
 
 // covered reports whether the problem that has suppressed the alarm may still exist.
@@ -164,12 +177,13 @@ func (a *Alarm) covered(now Ticks) bool { return a.state == Suppressed && now <=
 // lags reports whether a probe has been slow lately.
 func (a *Alarm) lags(now Ticks) bool { return a.slowAt != 0 && now-a.slowAt <= Quiet }
 
-// probedSlowly prolongs a problem, but begins none. A single slow probe is normal after an outage.
+// probedSlowly notes a slow probe. That prolongs an established alarm, but never establishes one, because a single
+// slow probe is normal after an outage.
 func (a *Alarm) probedSlowly(now Ticks) {
 	if !a.established() {
 		return
 	}
-	if a.slowAt > a.excusedUntil { // it has outlasted any problem that has suppressed it
+	if a.slowAt > a.excusedUntil { // the previous slow probe also came after any problem that suppressed the alarm
 		a.state = Firing
 	}
 	a.slowAt = now
@@ -180,7 +194,8 @@ func (a *Alarm) established() bool { return a.state != Unconfirmed && a.lasts() 
 
 // Probed is the event that a probe has ended.
 func (a *Alarm) Probed(now, began Ticks, r Result) {
-	// A dry run has proved its worth if the last failure was its own.
+	// reliable says whether a passed probe proves that the cause has ended. A Repeat always does. A DryRun does if the
+	// alarm's latest failure was that of the previous probe, which shows that dry runs detect this cause.
 	reliable := a.probing == Repeat || a.probing == DryRun && a.state == Firing && a.probe == Failed && a.last == a.probedAt
 	a.probedAt = now
 	if r == Failed {
@@ -193,7 +208,7 @@ func (a *Alarm) Probed(now, began Ticks, r Result) {
 	switch r {
 	case Passed:
 		switch {
-		case a.lags(now): // it may have been lucky
+		case a.lags(now): // a probe has been slow lately, so this one may have been lucky
 		case reliable, a.state == Unconfirmed:
 			a.state = Inactive
 		case !a.probe.needsWrite() && !slow:
@@ -222,8 +237,8 @@ func (a *Alarm) Suppress(now Ticks) {
 	}
 }
 
-// Unsuppress is the event that the other problem has ended, but that this proves nothing. An alarm
-// with recent failures then fires without waiting for the next one.
+// Unsuppress is the event that the suppressing problem has ended, for an operation that may go on failing without it.
+// An alarm with recent failures then fires without waiting for the next one.
 func (a *Alarm) Unsuppress(now Ticks) {
 	if a.state == Suppressed && a.lasts() && now-a.last <= Quiet {
 		a.state = Firing
