@@ -5,8 +5,9 @@ import (
 	"strings"
 )
 
-// nameDottedEntries lets the entries of a section have dots in a file, if they have a key "name". The
-// entry a.b becomes the entry a_b with the name a.b, so that a variable or a flag can still set its keys.
+// nameDottedEntries lets a file use dots in the names of a section's entries, although dots also separate the parts of
+// a key. It is for sections whose entries have a key "name". The entry a.b becomes the entry a_b with the name a.b, so
+// that a variable or a flag can still set its keys.
 func (l loader) nameDottedEntries(section string, settings []setting) (named []setting) {
 	spellings := map[string]string{} // by the entry that they become
 	for _, s := range settings {
@@ -30,16 +31,18 @@ func (l loader) nameDottedEntries(section string, settings []setting) (named []s
 	return named
 }
 
-// entryName returns the part of path, the key of s without its section, that names the entry. A path
-// without a value may name nothing but an entry.
+// entryName finds where the name of an entry ends, and where the key within that entry begins. path is the key of s
+// without its section: for a.b.partitions, it returns a.b. If s has no value, the whole path may be the name.
 func (l loader) entryName(section, path string, s setting) string {
+	// isKey reports whether the entries have a key with this name. With needsPairs, it must be one that takes a
+	// mapping, because only such a key can be followed by further parts.
 	isKey := func(name string, needsPairs bool) bool {
 		return slices.ContainsFunc(l.reference, func(k Key) bool {
 			return k.Pattern == section+"."+AnyName+"."+name && (k.Pairs || !needsPairs)
 		})
 	}
-	// The name of a key can be part of an entry's, as in app.configs.v1, and then only the nesting tells.
-	// But a.configs: {} is the entry a without configs.
+	// An entry's name may contain the name of a key, as the topic app.configs.v1 does. So first go by how the file
+	// nests its keys. The exception is "a.configs: {}", which means that the entry a has no configs.
 	if len(s.written) > 2 && s.written[0] == section {
 		entry := s.written[1]
 		below, _, _ := strings.Cut(s.written[2], ".")
@@ -47,6 +50,7 @@ func (l loader) entryName(section, path string, s setting) string {
 			return entry
 		}
 	}
+	// Otherwise, the name ends before the first part that is a key.
 	parts := strings.Split(path, ".")
 	for i := 1; i < len(parts); i++ {
 		if isKey(parts[i], i < len(parts)-1) {

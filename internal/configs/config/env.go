@@ -37,8 +37,10 @@ var serviceVariable = regexp.MustCompile(`^(\w+_)?(SERVICE_(HOST|PORT(_\w*)?)=|P
 // IsServiceVariable reports whether NAME=VALUE has a form that Kubernetes sets for Services.
 func IsServiceVariable(entry string) bool { return serviceVariable.MatchString(entry) }
 
-// asSpelled gives the sections of a variable's key the names that they have in other settings. A
-// shell cannot put a hyphen in a variable's name, and upper case hides how an entry is written.
+// asSpelled lets a variable refer to an entry that the file spells with hyphens or capital letters. A shell cannot put
+// a hyphen in a variable's name, and the name is all in upper case. For example, if others has a key in the section
+// listeners.My-Net, then listeners.my_net.listen becomes listeners.My-Net.listen. A key whose own section is in others
+// stays as it is.
 func asSpelled(key string, others []setting) string {
 	own := key[:strings.LastIndexByte(key, '.')+1]
 	if slices.ContainsFunc(others, func(s setting) bool { return strings.HasPrefix(s.key, own) }) {

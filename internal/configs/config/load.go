@@ -26,11 +26,11 @@ type Default struct{ Key, Value, Origin string }
 type setting struct {
 	key, origin string
 	line        int      // in the file
-	written     []string // key as the file divides it; "" at the end stands for the inside of {}
+	written     []string // the nested YAML keys that lead to it, followed by "" if the value is {}
 	text        string
 	items       []string // not nil for a YAML list
 	empty       bool     // YAML's null or {}
-	inFile      bool     // where YAML has decided whether it is a list
+	inFile      bool     // it is from the file, so text is not parsed as a list in brackets
 }
 
 // Load sets the keys from the sources. It does not stop at a problem.
@@ -66,6 +66,8 @@ func (t Tree) Load(from Sources) *Report {
 	return l.Report
 }
 
+// loader is the state of one Load. reference is the result of Tree.Reference, and keys are the keys that are being
+// set.
 type loader struct {
 	*Report
 	keys, reference []Key
@@ -120,14 +122,14 @@ func namesLike(pattern string, settings []setting) (names []string) {
 	return names
 }
 
-// joinPairs replaces the entries of a YAML mapping under a key with one list of name=value items.
-// If these become one text, they cannot have commas.
+// joinPairs replaces the entries of a YAML mapping under a key with one list of name=value items. oneText says that
+// the key stores them as one comma-separated text, so that an item cannot contain a comma.
 func (l loader) joinPairs(key string, oneText bool, settings []setting) (others []setting) {
 	joined := setting{key: key}
 	for _, s := range settings {
 		switch name, isEntry := strings.CutPrefix(s.key, key+"."); {
 		case s.key == key && s.empty && oneText: // all entries are commented out
-		case s.key == key && s.empty: // the same, but this may be all that names the enclosing entry
+		case s.key == key && s.empty: // likewise, but keep it: it may be the only setting that creates its entry
 			others = append(others, setting{key: key, origin: s.origin, items: []string{}})
 		case !isEntry:
 			others = append(others, s)

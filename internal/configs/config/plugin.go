@@ -95,8 +95,8 @@ func checkStruct(section string, t reflect.Type, seen map[string]bool) (err erro
 	return err
 }
 
-// optionKinds lists the kinds of values that each tag option is for. A plugin gets "zero" with
-// the gateway's own structs, which it may reuse.
+// optionKinds lists the kinds of values that each tag option is for. "zero" is accepted because the gateway's own
+// structs have it, and a plugin may reuse those.
 var optionKinds = map[string][]Kind{"secret": {Text, List}, "path": {Text}, "size": {Int}, "zero": {Int, Duration}}
 
 // hasKeys tells a section from an opaque struct such as time.Time.

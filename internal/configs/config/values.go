@@ -10,7 +10,7 @@ type Value struct {
 	Items []string // not nil for a list
 }
 
-// ParseValues reads a YAML file that is not a Tree's by the same rules, and with the same errors. They
+// ParseValues reads a YAML file other than the configuration, by the same rules and with the same errors. The errors
 // name lines, and never show a value.
 func ParseValues(content []byte) (values []Value, err error) {
 	settings, err := parseYAML(smallfile.Text(content), func(string) bool { return false })

@@ -129,7 +129,8 @@ func (f *flattener) section(prefix string, mapping *yaml.Node, depth int) error 
 		if len(key) > maxKeyLength {
 			return fmt.Errorf("line %d: a key is longer than %d bytes", p.name.Line, maxKeyLength)
 		}
-		// {password: a,b} is two keys to YAML, and the error for the second would show it.
+		// YAML reads {password: a,b} as the password a, and a key b without a value. The error for that unknown key
+		// would show a part of the secret, so refuse this form here.
 		if mapping.Style&yaml.FlowStyle != 0 && i+1 < len(pairs) && isNull(pairs[i+1].value) && pairs[i+1].value.Value == "" &&
 			p.value.Style&(yaml.SingleQuotedStyle|yaml.DoubleQuotedStyle) == 0 && f.isSecret(key) {
 			return fmt.Errorf("line %d: a secret with a comma must be in quotes, or the key after it has no value", p.name.Line)

@@ -23,6 +23,8 @@ type broker struct {
 	topics  settings.Topics
 }
 
+// describe returns the configs of a broker. An empty name means the cluster's defaults, of which it returns only those
+// that have been set.
 func (b broker) describe(name string) []topicconfig.Entry {
 	entries := b.catalog.BrokerEntries()
 	if name != "" {
@@ -67,6 +69,7 @@ func (b broker) apply(defaults topicconfig.Defaults, e topicadmin.Edit) (_ topic
 			return defaults, err
 		}
 	}
+	// A value other than 1 is refused only if this edit changes it, so that a stored one does not block other edits.
 	if value, set := (*configs)[minInsyncReplicas]; set && value != "1" && value != minInsyncBefore && !b.topics.AcceptAnyReplicationFactor {
 		return defaults, &backend.ConfigError{Name: minInsyncReplicas, Reason: "must be 1, because the gateway is the only replica. " + topicadmin.ReplicationHint}
 	}
