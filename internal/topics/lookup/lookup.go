@@ -23,8 +23,8 @@ func ByName(ctx context.Context, call handler.Call, topics backend.Topics, op km
 	return storewait.LookUp(ctx, &call, topics.Topic, name)
 }
 
-// ByID is ByName for an ID, which is no secret and has to be looked up first, because ACLs go by
-// name. The error for an unknown one is kerr.UnknownTopicID.
+// ByID is like ByName, but looks the topic up before it authorizes op, because ACLs go by name. An ID is no secret, so
+// the error may reveal whether it exists: that for an unknown ID is kerr.UnknownTopicID.
 func ByID(ctx context.Context, call handler.Call, topics backend.Topics, op kmsg.ACLOperation, id uuid.UUID) (backend.Topic, error) {
 	topic, err := storewait.LookUp(ctx, &call, topics.TopicByID, id)
 	switch {

@@ -24,7 +24,8 @@ var Module = fx.Module("startuptopics", fx.Provide(
 	func(p params) (registered, error) { return registered{}, register(p, nil) },
 ))
 
-// registered makes the server depend on the start hook, so that its own comes later.
+// registered is an empty value in a group that the server depends on. fx therefore calls register before it builds the
+// server, and so runs this module's start hook before the server's.
 type registered struct {
 	fx.Out
 	Hook struct{} `group:"gateway.before_listening"`
@@ -40,8 +41,8 @@ type params struct {
 	Log       *zap.Logger
 }
 
-// Options gives Module its configuration. A replica instead creates the topics last, and only if it
-// is known to have been promoted: the topics of one that follows come from its source.
+// Options gives Module its configuration. On a replica, it instead creates the topics at the end of the start, and
+// only if the replica is known to have been promoted. While a replica follows its source, its topics come from there.
 //
 // It belongs at the top level and after active.Options, because a replica reads its state as a
 // client of its own deployment.

@@ -28,8 +28,8 @@ type Creator struct {
 	catalog *topicconfig.Catalog
 	node    *settings.Node
 	cfg     settings.Topics
-	// collisions looks at the topics from before the request, as Kafka does:
-	// topics of one request may collide.
+	// collisions finds names that differ only in dots and underscores. As in Kafka, it looks only at the topics from
+	// before the request, so two topics of one request may collide with each other.
 	collisions topicadmin.Collisions
 	created    map[string]bool // the [topicname.Key] of each topic that the request has created
 }
@@ -187,8 +187,8 @@ func (c *Creator) assignment(t *kmsg.CreateTopicsRequestTopic) topicadmin.Fault 
 	return topicadmin.Fault{}
 }
 
-// ReplicationFactor returns the replication factor of a new topic. With validate_only, the backend does
-// not know the topic.
+// ReplicationFactor returns the replication factor to report for a new topic. With validate_only, the backend does not
+// know the topic, so the result is the factor that the topic would get.
 func (c *Creator) ReplicationFactor(topic uuid.UUID, requested int16) int16 {
 	if r, ok := backend.As[backend.TopicReplication](c.topics); ok {
 		switch actual, perTopic := r.ReplicationFactor(topic); {

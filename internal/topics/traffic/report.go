@@ -60,13 +60,14 @@ func (r *Report) add(share *Report) {
 	}
 }
 
-// listing is what a meter has seen of a gateway. One that stops takes its counts with it, even if
-// it comes back.
+// listing is what a meter has seen of a gateway in the membership. A gateway that stops loses its counts. So reports
+// name it as Unknown for as long as their period includes its departure, even if it has come back.
 type listing struct {
 	present bool
 	leftAt  int // the interval in which it last left, counted from 1; or 0
 }
 
+// noteGateways updates the listings from the current membership. The caller holds mu.
 func (m *Meter) noteGateways() {
 	if m.gateways == nil {
 		return
@@ -109,7 +110,7 @@ func (m *Meter) own(q Query) *Report {
 	return r
 }
 
-// remoteShare returns the share of a gateway. Earlier releases fail it.
+// remoteShare asks another gateway for its own traffic. Earlier releases do not serve this call.
 const remoteShare peer.Method[Query, Report] = "traffic.Share"
 
 // Serve lets other gateways include this one in their reports.
