@@ -11,8 +11,8 @@ type In[T any] struct {
 	Links []Link[T] `group:"gateway.links"`
 }
 
-// applied is in the graph if the provider of T applies the links around T. It is in a group, because
-// a module that replaces that provider declares the same.
+// applied is a marker that is in the graph if the provider of T applies the links around T. A module that replaces
+// that provider supplies the marker too. It is therefore in an fx group, which may have several values of one type.
 type applied[T any] struct{}
 
 // Applies declares that the module which provides T calls [Decorate].

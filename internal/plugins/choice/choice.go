@@ -1,5 +1,6 @@
-// Package choice picks, of the candidates that a list of modules has, the one that a
-// key of the configuration names, and tells which names there are.
+// Package choice resolves a configuration key that selects one of several implementations by name, as
+// groups.coordinator does. The implementations that the program's modules provide are the candidates. The package also
+// publishes the valid values of such a key, so that a configuration can be checked.
 package choice
 
 import (
@@ -13,13 +14,13 @@ type Key[C any] struct {
 	Name   string // "groups.coordinator"
 	Kind   string // what candidates are, in the plural: "coordinators"
 	NameOf func(C) string
-	// Words are further values, which stand for none of the candidates.
+	// Words are further valid values, which select no candidate.
 	Words []string
 }
 
-// Of returns the candidate with a name, and false where name is one of the key's words.
-// A name that is neither, and one that two candidates have, or a candidate and a word,
-// are errors; they begin with the key.
+// Of returns the candidate with the given name. If name is one of the key's Words, ok is false and there is no error.
+// It is an error if name is unknown, or if a candidate has the same name as another candidate or as a word. Errors
+// begin with the key's name.
 func (k Key[C]) Of(name string, candidates []C) (found C, ok bool, err error) {
 	names := slices.Clone(k.Words)
 	for _, c := range candidates {
@@ -39,8 +40,8 @@ func (k Key[C]) Of(name string, candidates []C) (found C, ok bool, err error) {
 	return found, ok, err
 }
 
-// Make returns what build makes of the candidate with a name, or nil where name is one of the
-// key's words. what names a T in the error for a candidate that makes nil.
+// Make finds the candidate with the given name, and returns the result of build for it. It returns nil if name is one
+// of the key's Words. If build returns nil, that is an error, whose message calls a T by the noun in what.
 func Make[C, T any](k Key[C], name string, candidates []C, what string, build func(C) (T, error)) (none T, _ error) {
 	chosen, ok, err := k.Of(name, candidates)
 	if !ok {

@@ -6,16 +6,15 @@ import (
 	"go.uber.org/fx"
 )
 
-// Words are all values that some keys may have in a gateway, as its modules know them.
+// Words lists all values that are valid for some configuration keys, given the modules of this program.
 type Words struct {
-	// Keys are named as their texts name them: "listeners.NAME.protocol" is that key of
-	// every listener.
+	// Keys are named as in their help texts: "listeners.NAME.protocol" is that key of every listener.
 	Keys  []string
 	Names []string // sorted
 }
 
-// Out is what adds Words to those that a configuration is checked by. A module that
-// looks for a name in a list of the graph provides one, from that very list.
+// Out registers Words for the check of a configuration. A module that selects from candidates by name provides an Out,
+// which it builds from those same candidates.
 type Out struct {
 	fx.Out
 	Words Words `group:"gateway.words"`
@@ -27,12 +26,12 @@ type In struct {
 	Words []Words `group:"gateway.words"`
 }
 
-// Tell returns the names as Words of keys.
+// Tell returns the Out which declares that names are the valid values of keys.
 func Tell(names []string, keys ...string) Out {
 	return Out{Words: Words{Keys: keys, Names: slices.Sorted(slices.Values(names))}}
 }
 
-// Tell returns the names of the candidates, and the key's words, as Words of it.
+// Tell returns the Out which declares the key's valid values: the names of the candidates, and the key's Words.
 func (k Key[C]) Tell(candidates []C) Out {
 	names := slices.Clone(k.Words)
 	for _, c := range candidates {

@@ -7,9 +7,9 @@ import (
 	"github.com/iggykafka/gateway/core/handler"
 )
 
-// Set holds the replacements of one gateway, and builds each at most once. The dispatcher needs
-// them all. The guard of share groups needs that of Fetch earlier, because other handlers depend on
-// its decision.
+// Set holds the replacements of one gateway, and builds each at most once, although Build has two callers. The
+// dispatcher needs all replacements. The guard of share groups needs that of Fetch earlier, because other handlers
+// depend on the guard's decision.
 type Set struct{ all []Replacement }
 
 // Replacement is a handler that replaces another.

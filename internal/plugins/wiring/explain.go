@@ -108,7 +108,9 @@ func (g *graph) explain(err error) error {
 	return root
 }
 
-// clashes are errors about the values of a group. The values do not tell who provided them.
+// clashes lists the errors about conflicting values in an fx group, such as two backends with one name. Such an error
+// cannot say who has provided the values. So explain recognizes it by its text, and adds the plugins that contribute
+// to the group.
 var clashes = []struct {
 	text, group, what, advice string
 	// allModules lists other modules besides plugins. It suits groups with few standard values.
@@ -130,6 +132,8 @@ var clashes = []struct {
 	{text: "two keepers have the name", group: "quotas", what: "added quota managers"},
 }
 
+// describe puts an error of the graph itself into one line, with advice for the common mistakes. root is the root
+// cause of err. dig has no types for most of these errors, so they are recognized by their text.
 func (g *graph) describe(err, root error) string {
 	text := oneLine(err)
 	if _, reason, found := strings.Cut(text, "Failed: "); found {

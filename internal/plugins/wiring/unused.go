@@ -10,7 +10,8 @@ import (
 // This file finds the filters, middleware and handlers that a program has provided in a form that the gateway does not
 // collect. fx calls a constructor only if something needs its result, so such a part would be ignored in silence.
 
-// form says how to register one type of part.
+// form is the right way to register one type of part, where a part is a filter, middleware or handler. kind names the
+// type in a warning, and advice says what to do.
 type form struct{ kind, advice string }
 
 const handlerType = "handler.Handler"
