@@ -37,9 +37,9 @@ func (p Passwords) Authenticate(r *http.Request, s *sasl.Sasl, listener string) 
 // Passwords is a sasl.Mechanism that accepts a PLAIN token if one of its mechanisms does.
 type Passwords []sasl.Mechanism
 
-// OfferedPasswords returns the sources of passwords that Kafka clients can use, and no others: an
-// Iggy user must not gain access here if the listeners offer only SCRAM. Nor must an old password that
-// is left in the credential of a SCRAM mechanism that they do not offer.
+// OfferedPasswords returns the sources of passwords that Kafka clients can use, and no others. For example, if the
+// listeners offer only SCRAM, an Iggy user must not gain access over HTTP. Likewise, a user may still have a
+// credential with an old password for a SCRAM mechanism that no listener offers, and that password must not work.
 func OfferedPasswords(s *sasl.Sasl, listeners []server.NamedListener, all []sasl.Mechanism, users *scram.Passwords) (p Passwords) {
 	listeners = slices.DeleteFunc(listeners, func(l server.NamedListener) bool { return !strings.HasPrefix(l.Protocol, "SASL") })
 	if len(listeners) == 0 {
@@ -76,7 +76,8 @@ func (c passwordCheck) Next(ctx context.Context, token []byte) (response []byte,
 		response, login, err = m.Begin(c.who).Next(ctx, token)
 		switch {
 		case i > 0 && errors.Is(err, sasl.ErrUnavailable):
-			// The client has learned that the first source rejects the password, so this was a guess.
+			// The first source has rejected the password, and a later one is unavailable. The client learns from this
+			// that the password is wrong for the first source, so the attempt must count as a guess.
 			return nil, nil, errors.Join(err, sasl.ErrCacheMismatch)
 		case !errors.As(err, new(*sasl.Refused)):
 			return response, login, err
