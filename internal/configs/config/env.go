@@ -48,8 +48,9 @@ func asSpelled(key string, others []setting) string {
 	}
 	for _, s := range others {
 		section := s.key[:strings.LastIndexByte(s.key, '.')+1]
-		if len(section) <= len(key) && section != strings.ToLower(strings.ReplaceAll(section, "-", "_")) &&
-			strings.EqualFold(strings.ReplaceAll(section, "-", "_"), key[:len(section)]) {
+		underscored := strings.ReplaceAll(section, "-", "_")
+		spelledDifferently := section != strings.ToLower(underscored)
+		if spelledDifferently && len(section) <= len(key) && strings.EqualFold(underscored, key[:len(section)]) {
 			return section + key[len(section):]
 		}
 	}

@@ -131,8 +131,10 @@ func (f *flattener) section(prefix string, mapping *yaml.Node, depth int) error 
 		}
 		// YAML reads {password: a,b} as the password a, and a key b without a value. The error for that unknown key
 		// would show a part of the secret, so refuse this form here.
-		if mapping.Style&yaml.FlowStyle != 0 && i+1 < len(pairs) && isNull(pairs[i+1].value) && pairs[i+1].value.Value == "" &&
-			p.value.Style&(yaml.SingleQuotedStyle|yaml.DoubleQuotedStyle) == 0 && f.isSecret(key) {
+		inBraces := mapping.Style&yaml.FlowStyle != 0
+		nextHasNoValue := i+1 < len(pairs) && isNull(pairs[i+1].value) && pairs[i+1].value.Value == ""
+		quoted := p.value.Style&(yaml.SingleQuotedStyle|yaml.DoubleQuotedStyle) != 0
+		if inBraces && nextHasNoValue && !quoted && f.isSecret(key) {
 			return fmt.Errorf("line %d: a secret with a comma must be in quotes, or the key after it has no value", p.name.Line)
 		}
 		f.written = append(f.written, p.name.Value)

@@ -174,7 +174,8 @@ func (e *examination) gateway(id int32) timed { return timed{e.client.Broker(int
 func (e *examination) add(check string, status Status, subject, format string, args ...any) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	if f := (Finding{Check: check, Status: status, Subject: subject, Message: fmt.Sprintf(format, args...)}); subject != "" || !slices.Contains(e.findings, f) {
+	f := Finding{Check: check, Status: status, Subject: subject, Message: fmt.Sprintf(format, args...)}
+	if subject != "" || !slices.Contains(e.findings, f) {
 		e.findings = append(e.findings, f)
 	}
 }

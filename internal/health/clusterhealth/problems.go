@@ -23,7 +23,8 @@ func (e *examination) listProblems(ctx context.Context, gateway kmsg.Requestor) 
 		f := Finding{Check: partitions, Status: Fail, Message: p.Message, Since: p.Since.UTC(), Remedy: p.Remedy}
 		for _, subject := range p.Partitions {
 			f.Subject = subject.String()
-			e.findings, e.explained[f.Subject] = append(e.findings, f), true
+			e.findings = append(e.findings, f)
+			e.explained[f.Subject] = true
 		}
 		switch p.Kind {
 		case problem.StorageFailed, problem.DiskFull, problem.FailingWrites, problem.FailingReads:

@@ -30,7 +30,11 @@ func (e *examination) checkReplica(ctx context.Context, m *kmsg.MetadataResponse
 			e.add(replica, Unknown, gatewayName(id), "does not say whether it is a replica: %s", brief(err))
 		case status != nil:
 			for _, p := range status.Problems {
-				e.add(replica, map[bool]Status{true: Fail, false: Warn}[p.Error], p.Subject, "%s", p.Message)
+				severity := Warn
+				if p.Error {
+					severity = Fail
+				}
+				e.add(replica, severity, p.Subject, "%s", p.Message)
 			}
 			e.summary[replica] = "it has the state " + string(status.State) + ", and the source " + status.Source
 			if len(status.LeftOut) > 0 {

@@ -77,7 +77,8 @@ func (e *examination) openTransactions(ctx context.Context) (open []openTransact
 			req.Topics = append(req.Topics, kmsg.DescribeProducersRequestTopic{Topic: p.topic})
 		}
 		t := &req.Topics[len(req.Topics)-1]
-		t.Partitions, requests[p.leader] = append(t.Partitions, p.index), req
+		t.Partitions = append(t.Partitions, p.index)
+		requests[p.leader] = req
 	}
 	for leader, req := range requests {
 		resp, err := req.RequestWith(ctx, e.gateway(leader))
@@ -119,7 +120,8 @@ func (e *examination) describeTransactions(ctx context.Context, open []openTrans
 	described, err := admin.DescribeTransactions(ctx, listed.TransactionalIDs()...)
 	known := map[int64]kadm.DescribedTransaction{}
 	for _, txn := range described {
-		known[txn.ProducerID], err = txn, errors.Join(err, txn.Err)
+		known[txn.ProducerID] = txn
+		err = errors.Join(err, txn.Err)
 	}
 	return known, err
 }

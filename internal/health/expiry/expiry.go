@@ -66,7 +66,9 @@ func (w *Watcher) Watch(ctx context.Context, c Check) {
 			w.log.Warn(text, zap.String("key", c.Key), field)
 		}
 	}
-	for pause, failed := time.Duration(0), false; backoff.Sleep(ctx, pause) == nil; {
+	var pause time.Duration
+	failed := false // whether the latest check has failed
+	for backoff.Sleep(ctx, pause) == nil {
 		found, err := c.Run(ctx)
 		if ctx.Err() != nil {
 			return
@@ -74,7 +76,8 @@ func (w *Watcher) Watch(ctx context.Context, c Check) {
 		if err != nil && failed { // a single failure is usually a server that is still starting
 			warn("cannot check when certificates and tokens expire", zap.Error(err))
 		}
-		if failed = err != nil; failed {
+		failed = err != nil
+		if failed {
 			pause = shortInterval
 			w.failing.WithLabelValues(c.Key).Set(1)
 		} else {

@@ -99,7 +99,9 @@ func (t Times) addJWT(name string, content []byte) {
 	if _, _, err := jwt.NewParser().ParseUnverified(strings.TrimSpace(string(content)), &claims); err != nil || claims.ExpiresAt == nil {
 		return
 	}
-	if at := claims.ExpiresAt.Time; claims.IssuedAt == nil || at.Sub(claims.IssuedAt.Time) > rotatedLifetime || at.Before(time.Now()) {
+	at := claims.ExpiresAt.Time
+	rotated := claims.IssuedAt != nil && at.Sub(claims.IssuedAt.Time) <= rotatedLifetime
+	if !rotated || at.Before(time.Now()) {
 		t.add(name, at)
 	}
 }

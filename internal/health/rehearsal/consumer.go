@@ -26,7 +26,9 @@ func (w *workload) consume(ctx context.Context) error {
 	}
 	return w.rounds(ctx, func(client *kgo.Client) error {
 		defer client.AllowRebalance()
-		began, fetches, next := time.Now(), client.PollFetches(w.running), map[int32]kgo.EpochOffset{}
+		began := time.Now()
+		fetches := client.PollFetches(w.running)
+		next := map[int32]kgo.EpochOffset{} // the offsets to commit
 		var failure error
 		for _, fetch := range fetches.Errors() {
 			if _, rewound := errors.AsType[*kgo.ErrDataLoss](fetch.Err); rewound {
@@ -43,7 +45,8 @@ func (w *workload) consume(ctx context.Context) error {
 			next[r.Partition] = kgo.EpochOffset{Epoch: r.LeaderEpoch, Offset: r.Offset + 1}
 			w.recorder.update(func(h *anomaly.History, done *Counts) {
 				if _, ok := runs[r.Partition]; !ok {
-					runs[r.Partition], h.Runs = len(h.Runs), append(h.Runs, nil)
+					runs[r.Partition] = len(h.Runs)
+					h.Runs = append(h.Runs, nil)
 				}
 				h.Runs[runs[r.Partition]] = append(h.Runs[runs[r.Partition]], read)
 				done.Consumed++
@@ -91,7 +94,8 @@ func (w *workload) commit(ctx context.Context, client *kgo.Client, next map[int3
 			}
 			for _, topic := range response.Topics {
 				for _, p := range topic.Partitions {
-					acknowledged[p.Partition], failure = p.ErrorCode == 0, cmp.Or(failure, kerr.ErrorForCode(p.ErrorCode))
+					acknowledged[p.Partition] = p.ErrorCode == 0
+					failure = cmp.Or(failure, kerr.ErrorForCode(p.ErrorCode))
 				}
 			}
 		})

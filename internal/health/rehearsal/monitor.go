@@ -165,7 +165,8 @@ func (m *monitor) completed(a activity, began time.Time) {
 
 // measure returns how long an activity has been waiting, and counts that towards the longest pauses.
 func (m *monitor) measure(a activity) time.Duration {
-	if !m.armed || !m.resumed.IsZero() && m.evidence.IsZero() {
+	onlySuspended := !m.resumed.IsZero() && m.evidence.IsZero() // the pause may be this process's own
+	if !m.armed || onlySuspended {
 		return 0
 	}
 	// An aborted transaction is no progress, so a client may rest twice between two completions.

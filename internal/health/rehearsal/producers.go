@@ -55,7 +55,8 @@ func (w *workload) produce(ctx context.Context) error {
 			client.Produce(ctx, encode(next(), partition), func(r *kgo.Record, err error) {
 				defer pending.Done()
 				inFlight[partition].Add(-1)
-				if w.sent(r, err); err != nil {
+				w.sent(r, err)
+				if err != nil {
 					failure.CompareAndSwap(nil, &err)
 				} else {
 					w.monitor.completed(activity{writes, partition}, began)

@@ -148,7 +148,8 @@ func (r *run) watch(ctx context.Context, done func() bool) error {
 		for _, event := range r.monitor.poll() {
 			r.Log(event)
 		}
-		if r.Progress(r.recorder.counts()); finished {
+		r.Progress(r.recorder.counts())
+		if finished {
 			return nil
 		}
 	}

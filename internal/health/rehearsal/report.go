@@ -86,14 +86,17 @@ func (r *Report) judge(history anomaly.History, o obstacles) {
 		}
 		i := slices.IndexFunc(r.Anomalies, func(f Finding) bool { return f.Kind == a.Kind })
 		if i < 0 {
-			i, r.Anomalies = len(r.Anomalies), append(r.Anomalies, Finding{Kind: a.Kind})
+			i = len(r.Anomalies)
+			r.Anomalies = append(r.Anomalies, Finding{Kind: a.Kind})
 		}
 		f := &r.Anomalies[i]
-		if f.Count++; f.Count <= maxExamples {
+		f.Count++
+		if f.Count <= maxExamples {
 			f.Examples = append(f.Examples, a.Detail)
 		}
 	}
-	switch r.Verdict = Unknown; {
+	r.Verdict = Unknown
+	switch {
 	case len(r.Anomalies) > 0 && o.suspended > maxSuspension:
 		r.Reason = fmt.Sprintf("this command was suspended for %v, in which its producers, offsets and records may have expired", o.suspended.Round(time.Minute))
 	case len(r.Anomalies) > 0:

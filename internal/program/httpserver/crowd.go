@@ -55,7 +55,9 @@ func (c *crowd) changed(conn net.Conn, state http.ConnState) {
 func (c *crowd) oldest() (oldest net.Conn) {
 	for conn, s := range c.conns {
 		o, found := c.conns[oldest]
-		if !found || s.idle && !o.idle || s.idle == o.idle && s.since.Before(o.since) {
+		idleBeforeBusy := s.idle && !o.idle
+		olderInSameState := s.idle == o.idle && s.since.Before(o.since)
+		if !found || idleBeforeBusy || olderInSameState {
 			oldest = conn
 		}
 	}

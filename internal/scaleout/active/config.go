@@ -67,7 +67,9 @@ func (c Config) checkAdvertise() error {
 	if _, _, err := parse.Address(c.Advertise); err != nil {
 		return fmt.Errorf("scale_out.advertise: %w", err)
 	}
-	if host, port := split(c.Advertise); wildcard(host) || port != "" && strings.Trim(port, "0") == "" {
+	host, port := split(c.Advertise)
+	portIsZero := port != "" && strings.Trim(port, "0") == ""
+	if wildcard(host) || portIsZero {
 		return fmt.Errorf("scale_out.advertise: %q is not an address that other gateways can connect to", c.Advertise)
 	}
 	return nil

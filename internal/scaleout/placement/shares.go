@@ -119,7 +119,9 @@ type transfer struct {
 // transferOf returns the transfer of a topic between two gateways, if there is one.
 func (s *shares) transferOf(topic, from, to int) (transfer, bool) {
 	source := s.of(topic, from)
-	return transfer{topic, s.nextCost(topic, to).minus(source.costOf(source.planned))}, from != to && source.planned > source.pinned
+	change := s.nextCost(topic, to).minus(source.costOf(source.planned))
+	possible := from != to && source.planned > source.pinned
+	return transfer{topic, change}, possible
 }
 
 // offer adds a transfer at its current cost to the options, if it is possible. An earlier entry for the same transfer

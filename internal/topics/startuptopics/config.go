@@ -65,7 +65,8 @@ func (c Config) topics() (all []wanted, err error) {
 		if t.configs, invalid = parseConfigs(c[entry].Configs, catalog); invalid != nil {
 			err = errors.Join(err, fmt.Errorf("%s.configs: %w", t.key, invalid))
 		}
-		keys[unique], all = t.key, append(all, t)
+		keys[unique] = t.key
+		all = append(all, t)
 	}
 	return all, err
 }

@@ -68,7 +68,8 @@ func quote(text string) string {
 func Int(text string, bits int) (int64, error) {
 	text = strings.TrimSpace(text)
 	r, ok := rational(text)
-	if !ok || !r.IsInt() || strings.Contains(text, ".") && !strings.ContainsAny(text, "eE") {
+	ambiguousPoint := strings.Contains(text, ".") && !strings.ContainsAny(text, "eE")
+	if !ok || !r.IsInt() || ambiguousPoint {
 		return 0, invalid(text, "an integer")
 	}
 	most := int64(math.MaxInt64) >> (64 - bits)
@@ -109,16 +110,17 @@ func Size(text string) (int64, error) {
 		}
 		return n, nil
 	}
-	r, ok := rational(m[1])
+	number, letter, binary, byteSuffix := m[1], m[2], m[3], m[4] // 64, K, i and B in 64KiB
+	r, ok := rational(number)
 	if !ok {
 		return 0, invalid(text, expected)
 	}
-	if prefix := strings.ToUpper(strings.ToLower(m[2])); prefix != "" {
-		if m[3]+m[4] == "" {
-			return 0, fmt.Errorf("%s is ambiguous: write %s%siB for powers of 1024, or %[2]s%[3]sB for powers of 1000", quote(text), m[1], prefix)
+	if prefix := strings.ToUpper(strings.ToLower(letter)); prefix != "" {
+		if binary == "" && byteSuffix == "" {
+			return 0, fmt.Errorf("%s is ambiguous: write %s%siB for powers of 1024, or %[2]s%[3]sB for powers of 1000", quote(text), number, prefix)
 		}
 		base := big.NewRat(1000, 1)
-		if m[3] != "" {
+		if binary != "" {
 			base.SetInt64(1024)
 		}
 		for range strings.Index("KMGT", prefix) + 1 {

@@ -271,7 +271,7 @@ func (c *checker) checkCopies() {
 
 // checkRestores requires each key to have its last committed value, or a later undecided one.
 func (c *checker) checkRestores() {
-	// possible has the values that each key may have after the first applied updates. "" means that it is absent.
+	// possible has the values that each key may have after the updates so far. "" means that it is absent.
 	possible, applied := map[string][]string{}, 0
 	for _, restore := range c.Restores {
 		for _, u := range c.Updates[applied:restore.Updates] {

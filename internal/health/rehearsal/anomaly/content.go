@@ -52,7 +52,9 @@ func (c *checker) checkLookups() {
 		}
 		for _, r := range c.Log {
 			ms := timestamps[r.Value]
-			if r.Partition == l.Partition && (r.Offset < l.Offset && ms >= l.Time || r.Offset == l.Offset && ms != l.Timestamp) {
+			earlierMatch := r.Offset < l.Offset && ms >= l.Time
+			wrongTimestamp := r.Offset == l.Offset && ms != l.Timestamp
+			if r.Partition == l.Partition && (earlierMatch || wrongTimestamp) {
 				c.report(WrongLookup, fmt.Sprintf("%s, but %v has time %d", result, r, ms))
 				break
 			}

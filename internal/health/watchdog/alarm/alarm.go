@@ -196,7 +196,9 @@ func (a *Alarm) established() bool { return a.state != Unconfirmed && a.lasts() 
 func (a *Alarm) Probed(now, began Ticks, r Result) {
 	// reliable says whether a passed probe proves that the cause has ended. A Repeat always does. A DryRun does if the
 	// alarm's latest failure was that of the previous probe, which shows that dry runs detect this cause.
-	reliable := a.probing == Repeat || a.probing == DryRun && a.state == Firing && a.probe == Failed && a.last == a.probedAt
+	probeFailedLast := a.probe == Failed && a.last == a.probedAt
+	dryRunDetectsCause := a.probing == DryRun && a.state == Firing && probeFailedLast
+	reliable := a.probing == Repeat || dryRunDetectsCause
 	a.probedAt = now
 	if r == Failed {
 		a.fail(now, began)
