@@ -189,7 +189,8 @@ func (o *options) addProfiles(c *cobra.Command, flags *pflag.FlagSet, sides ...s
 	o.useProfiles(c, sides)
 }
 
-// readOnly lists the subcommands that change nothing. All others print which profile they use before they run.
+// readOnly lists the subcommands that change nothing. All others print which profile they use before they run,
+// except consume without --group, which commits nothing.
 var readOnly = []string{"list", "get", "check", "describe", "configs", "health", "plan", "status", "verify", "translate", "save"}
 
 // useProfiles makes c and its subcommands apply a profile before they run, to each of the sides. A

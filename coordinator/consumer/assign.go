@@ -27,8 +27,8 @@ func (s *state) assignor() string {
 }
 
 // assign computes a new target assignment if the current one is older than the group epoch. The assignor's next run
-// must wait for interval, or else for a second in a large group or after a failure. If the assignor fails, the previous
-// target assignment stays.
+// must wait for interval or, if that is 0, for a second in a large group. If the assignor fails, the previous target
+// assignment stays, and the next run waits for a second.
 func (s *state) assign(now time.Time, interval time.Duration) error {
 	if !s.AssignmentDue(now) || s.Epoch == s.provisionalEpoch {
 		return nil

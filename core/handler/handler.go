@@ -230,7 +230,8 @@ type Call struct {
 	// Memory charges the memory that the call holds to the process-wide budget, until the
 	// response is written. If it is nil, nothing is charged, which is convenient in tests.
 	Memory Memory
-	// Served is the API's handler inside any dispatch.Middleware, but without the wrappers of plugins. It may be nil.
+	// Served is the API's handler wrapped in any dispatch.Middleware, but not in the wrappers of plugins. It may be
+	// nil.
 	Served Handler
 	// Wrapped reports whether the request may have passed through a dispatch.Middleware or
 	// another handler. Plugins do not count. The dispatcher can rule that out only for a

@@ -140,14 +140,14 @@ func (c *client) trickle(b []byte, pause time.Duration) <-chan int {
 func TestWriteTimeout(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		r, fetching := writeTimedOut(func(h handler.Handler) *running { return pipes(t, nil, h) })
+		r, fetching := withUnreadResponses(func(h handler.Handler) *running { return pipes(t, nil, h) })
 		fetching(r.pipe)
 	})
 }
 
-// writeTimedOut starts a server whose responses are not read. The returned function has clients,
+// withUnreadResponses starts a server whose responses are not read. The returned function has clients,
 // each opened by connect, request a response without records and a large one.
-func writeTimedOut(start func(handler.Handler) *running) (r *running, fetching func(connect func() *client)) {
+func withUnreadResponses(start func(handler.Handler) *running) (r *running, fetching func(connect func() *client)) {
 	var records []byte
 	r = start(dispatchtest.Fetch(
 		func(context.Context, handler.Call, *kmsg.FetchRequest) ([]byte, error) { return records, nil }))

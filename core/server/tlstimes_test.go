@@ -158,7 +158,7 @@ func TestSilentPrefixesOverTLS(t *testing.T) {
 func TestWriteTimeoutOverTLS(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		r, fetching := writeTimedOut(func(h handler.Handler) *running { return pipesByTLS(t, false, h) })
+		r, fetching := withUnreadResponses(func(h handler.Handler) *running { return pipesByTLS(t, false, h) })
 		fetching(r.pipeTLS)
 		require.Empty(t, r.bulk.taken)
 	})

@@ -146,8 +146,9 @@ func (a Alterer) alterStored(ctx context.Context, r Resource, validateOnly bool)
 // move copies no data, so they are accepted and not stored.
 var throttles = []string{"leader.replication.throttled.rate", "follower.replication.throttled.rate", "replica.alter.log.dirs.io.max.bytes.per.second"}
 
-// alterBroker changes a broker's dynamic configs, and refuses to set any other. Deleting a config succeeds whatever
-// its name is, as in Kafka. kafka-reassign-partitions --verify relies on that for its last step.
+// alterBroker changes a broker's dynamic configs, ignores the throttles, and refuses to set any other. Deleting a
+// config succeeds whatever its name is, as in Kafka. kafka-reassign-partitions --verify relies on that for its last
+// step.
 func (a Alterer) alterBroker(ctx context.Context, r Resource, validateOnly bool) Fault {
 	if r.Name != "" {
 		id, err := strconv.ParseInt(r.Name, 10, 32)
