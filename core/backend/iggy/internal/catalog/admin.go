@@ -136,6 +136,7 @@ func (c *Catalog) create(ctx context.Context, at driver.Topic, settings driver.T
 		}
 		err = server.CreateTopic(ctx, at, settings)
 	}
+	// Go on only if the request got no response, and can no longer take effect.
 	if unanswered := driver.AsUnanswered(err); unanswered == nil || unanswered.Settle(ctx) != nil {
 		return err
 	}

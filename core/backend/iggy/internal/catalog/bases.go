@@ -90,6 +90,7 @@ func (c *Catalog) createPrivateStream(ctx context.Context, name, like string, gr
 			return err
 		}
 		stream, err := c.deps.Server.EnsureStream(ctx, name)
+		// Keep the stream if no user has permissions for its number, or if it has topics and so is not new.
 		if err != nil || users[stream.Id] == "" || stream.TopicsCount > 0 {
 			return err
 		}
@@ -149,6 +150,7 @@ func (c *Catalog) deleteBases(ctx context.Context, slot metastore.Slot, e entry)
 	name := BaseStreamOf(e.Created, slot.Number, format)
 	switch err := c.deps.Server.DeleteStream(ctx, name); {
 	case err == nil, driver.IsMissing(err):
+	// An error without a code is not the server's answer, so the caller has to try again.
 	case driver.Code(err) == 0:
 		return fmt.Errorf("delete stream %s of a deleted topic: %w", name, err)
 	default:

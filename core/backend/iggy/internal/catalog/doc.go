@@ -21,6 +21,12 @@
 //   - "Overrides" are the configs that are set on a topic, as opposed to defaults. They are "pending" from just before
 //     the gateway creates the topic until the topic has an entry.
 //   - A "base" is the copy of a rewritten partition's older records (bases.go, and package rewrite).
+//   - A "survey" is the list of topics that one refresh has found, with their entries (refresh.go).
+//   - A "review" is the upkeep at the end of some refreshes, which looks for proof that absent topics were deleted
+//     (kept.go).
+//   - A topic is "managed" if the gateway applies its cleanup.policy (managed.go).
+//   - A config for the format or for rewriting is "declared" if a client has set it, and not a default (declared.go).
+//   - To "sample" a topic is to read a few of its messages, to find a format that the journal lacks (sample.go).
 //   - "admin is held" on a function means that its caller must hold the lock Catalog.admin.
 //
 // # Identity

@@ -143,6 +143,7 @@ func (c *Catalog) takeCensuses(ctx context.Context) (streams map[string]census, 
 		if err == nil {
 			streams[name] = found
 		}
+		// An error with a code is the server's answer, and does not call for an early retry.
 		complete = complete && (err == nil || driver.Code(err) != 0)
 	}
 	return streams, complete
@@ -160,6 +161,7 @@ func (e *entry) update(slot metastore.Slot, streams map[string]census, m matcher
 				return false, err
 			}
 		}
+		// home is true for the stream under whose name the entry is stored.
 		switch home := name == slot.Stream; {
 		case !present:
 			e.deleted = e.deleted || s.ordinal == e.StreamOrdinal

@@ -101,6 +101,7 @@ func (m matcher) match(topics []found) ([]match, error) {
 	}
 	// If several topics match the same entry, all of them are ambiguous.
 	for _, i := range others {
+		// The zero slot stands for no entry, and so does not count as a shared one.
 		if from := matches[i].from; from != (metastore.Slot{}) && claims[from] > 1 {
 			matches[i] = match{rivals: []metastore.Slot{from}}
 		}
@@ -110,6 +111,7 @@ func (m matcher) match(topics []found) ([]match, error) {
 
 // choose matches a topic against the entries in some slots. The match is certain if exactly one entry is the same.
 func (m matcher) choose(slots []metastore.Slot, l Listing) (match, error) {
+	// by has the slots, grouped by their likeness.
 	var by [same + 1][]metastore.Slot
 	for _, slot := range slots {
 		like, err := m.compare(slot, l)
@@ -130,6 +132,7 @@ func (m matcher) compare(slot metastore.Slot, l Listing) (likeness, error) {
 	if ok && e.Created == l.created {
 		return same, nil
 	}
+	// The topic is different if the slot has no entry, or if no drift can explain the topic's created_at.
 	if possible, err := m.mayBe(e, l.created); !ok || !possible {
 		return different, err
 	}

@@ -150,6 +150,7 @@ func (p *Publisher) store(ctx context.Context, topics map[uuid.UUID]*Topic, dele
 // unsavedChange returns the change, if one is needed, that tells the other gateways whether Iggy has failed to save a
 // change of its topics; see package diskguard.
 func (p *Publisher) unsavedChange() []journal.Change {
+	// The key has to exist exactly while the guard reports an unsaved change.
 	switch _, stored := p.meta.Get(metastore.KeyUnsaved); {
 	case stored == p.guard.TopicsUnsaved():
 		return nil

@@ -113,6 +113,7 @@ func (c *Reader) lookup(ctx context.Context, id uuid.UUID) (*Topic, error) {
 	switch {
 	case t == nil:
 		invalidated = c.missesSince(ctx)
+	// The topic is cached, and nobody has invalidated it.
 	case invalidated.IsZero():
 		if c.tooOldForHit(age) {
 			c.refreshInBackground()

@@ -19,6 +19,14 @@ import (
 	"github.com/iggykafka/gateway/core/topicconfig"
 )
 
+// Native clients can change Iggy's topics at any time. This file has the refresh, which brings the journal and the
+// cache in line with them. refreshAfter has the steps:
+//
+//  1. Survey: list the topics, and find the entry of each (identity.go).
+//  2. Store the new and changed entries in the journal.
+//  3. Build a Topic for each, and serve it. A controller also publishes it to the other gateways (publisher.go).
+//  4. Run a review if one is due, and remove the state of deleted topics (kept.go).
+
 // A survey starts over if the driver opens a connection meanwhile. That happens once for each of Deps.Connections while
 // the pool fills. maxSurveys is how many attempts are allowed beyond those.
 const maxSurveys = 20
@@ -74,6 +82,7 @@ func (c *Catalog) refreshAfter(ctx context.Context, created *creation) error {
 	if err != nil {
 		return err
 	}
+	// Log the topics whose batch format was found only by looking at Iggy; see recoverFormat.
 	c.finishSampling(topics)
 	c.serve(s, topics, changes)
 	if publisher, ok := c.partitions.(*Publisher); ok { // the other gateways read the topics from the journal
@@ -230,6 +239,10 @@ func (c *Catalog) listingOf(at driver.Topic, name string, t driver.TopicInfo) Li
 }
 
 // update returns the cached Topic if that is still right, and builds a new one otherwise. cached may be nil.
+//
+// A change of the topic's configs need not show in its listing, so two flags of the entry count too. altered means that
+// the overrides or the defaults have changed. inDoubt means that a commit of the overrides had an unknown outcome and
+// may take effect at any time, so the journal is read again.
 func (c *Catalog) update(cached *Topic, l Listing, e entry) (*Topic, error) {
 	if cached == nil || cached.Listing != l || e.altered {
 		return c.describe(l, e.ID)
@@ -267,6 +280,8 @@ func (c *Catalog) describe(l Listing, id uuid.UUID) (*Topic, error) {
 		return nil, err
 	}
 	declared := c.deps.Meta.Declared(id)
+	// The record format need not be stored, because it is what no value means. If a client has set the format
+	// explicitly (see declared.go), it has to see that config among the overrides all the same.
 	if format == "" && declared[topicconfig.Format] != "" {
 		format = topicconfig.FormatRecord
 	}

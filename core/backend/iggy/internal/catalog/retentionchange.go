@@ -19,6 +19,7 @@ type retentionChange struct {
 	before  []*Topic                          // the same topics, as they were before
 }
 
+// changeRetention begins a retentionChange. It sends no request.
 func (c *Catalog) changeRetention() *retentionChange {
 	return &retentionChange{catalog: c, wanted: map[driver.Topic]driver.Retention{}}
 }

@@ -23,7 +23,18 @@
 // Lost ends with Restore if the records are back, or with Truncate if somebody gives them up. Refuse is also called
 // if an attempt to measure a loss has failed. If the lineage then has no loss, the next response ends the state Lost.
 //
-// In every state, a writer can keep the end from covering messages that may not stay: see Freeze, Fence and Hold.
+// These events change the state:
+//
+//   - Observe: the response to a poll has shown the end.
+//   - Confirm: the caller knows the end for certain, as after its own send.
+//   - Announce, Reconcile and Doubt: the server's announcement, its statistics or another sign suggest another end.
+//   - Refuse: a loss was found, and readers get its error.
+//
+// In every state, a writer can keep readers from messages that may not stay:
+//
+//   - Freeze stops the end while it is unknown whether the server has saved a send.
+//   - Fence stops the end while the journal stores a fence there, which hides late writes; see package fence.
+//   - Hold lets the end move, but hides the new messages from readers.
 //
 // # A lost end or a slow server?
 //
@@ -59,10 +70,11 @@
 // the log before that, and would raise the floor over records that are given up. So every request carries the number
 // of truncations at its beginning, and its results are dropped if that has changed.
 //
-// One poll finds a loss, and more requests are needed to tell the offsets for the error. Meanwhile a native client fills
-// the log again, and a second poll shows it at its full length. That must not pass for the old log. So RecordLoss comes
-// first, and keeps such an end from counting. Refuse follows with the error. The next gateway begins between the two,
-// because the journal has the lineage, but not the error.
+// One poll finds a loss, and more requests are needed to tell the offsets for the error. Meanwhile a native client
+// fills the log again, and a second poll shows it at its full length. That must not pass for the old log. So a loss
+// takes two events. RecordLoss notes it in the lineage at once, which keeps such an end from counting. Refuse follows
+// when the error is known. The journal stores the lineage, but not the error. So a gateway that takes over begins as if
+// RecordLoss had been called, and Refuse not yet.
 //
 // A poll or the statistics show the gateway's own send before the writer has its response. A consumer that woke up now
 // would poll for batches that are about to be in the cache. So between BeginSend and EndSend, a longer log wakes

@@ -34,6 +34,7 @@ func (m *Machine) Require(offset int64) {
 	m.raiseFloor(m.offsets.minEnd(offset))
 }
 
+// raiseFloor records that the log has certainly reached end, and that Iggy has saved it up to there.
 func (m *Machine) raiseFloor(end message.Position) {
 	m.floor = max(m.floor, end)
 	m.ObserveDurable(end)

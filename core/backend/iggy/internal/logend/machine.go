@@ -41,7 +41,9 @@ type Machine struct {
 	Lineage Lineage
 	latest  Landmark
 
-	// These are set by BeginSend, Freeze, Fence and Hold.
+	// Sending is true between BeginSend and EndSend, and SendBase is the first offset of that send. Frozen and Fencing
+	// each stop End from advancing; see Freeze and Fence. heldAt is the position from which Hold hides messages from
+	// readers, or notHeld.
 	Sending, Frozen, Fencing bool
 	SendBase                 int64
 	heldAt                   message.Position
@@ -118,7 +120,8 @@ func (m *Machine) Observe(poll PollStart, end message.Position, certain bool) (t
 	if !certain {
 		return todo, true
 	}
-	// A frozen end is meant to differ from the server's.
+	// The poll confirms the end if it shows the same one. It also confirms a frozen end, which is meant to differ from
+	// the server's.
 	if (end == m.End || m.Frozen) && poll.Began.After(m.EndAt) {
 		m.EndAt = poll.Began
 	}
@@ -140,6 +143,7 @@ func (m *Machine) Confirm(end message.Position, now time.Time) {
 	}
 }
 
+// advance raises the end and the floor to end, unless Freeze or Fence has stopped the end.
 func (m *Machine) advance(end message.Position) (grew bool) {
 	if m.Frozen || m.Fencing {
 		return false
@@ -183,6 +187,7 @@ func (m *Machine) Reconcile(r Report, now time.Time) (_ Actions, pollDue bool) {
 	if contradicts && (r.News() || !m.EndDoubted()) {
 		m.Doubt(now)
 	}
+	// A poll is also due if an earlier doubt about a known end is still open. A zero EndAt means an unknown end.
 	pollDue = contradicts || !m.EndAt.IsZero() && m.EndDoubted()
 	return Actions{Wake: pollDue && !m.Sending}, pollDue
 }

@@ -44,6 +44,7 @@ type offsets struct {
 	required int64
 }
 
+// at returns the mark at the position end if that needs no message, and otherwise the tail.
 func (o *offsets) at(end message.Position) message.Mark { return o.numbering.Mark(end, o.tail.Mark) }
 
 // reached returns an end offset that the log has had, given one that the journal proves.
@@ -87,6 +88,7 @@ func (m *Machine) Native() int64 { return m.offsets.tail.Native }
 func (m *Machine) ObserveTail(truncations int, more Tail, proven int64) (_ Actions, plausible bool) {
 	tail := &m.offsets.tail
 	switch {
+	// Ignore a mark that is from before a truncation, is not after the known tail, or lies beyond the known end.
 	case m.TruncationCount != truncations, more.Position <= tail.Position, more.Position > m.End:
 		return Actions{}, true
 	case more.Offset < m.offsets.reached(proven):

@@ -122,6 +122,8 @@ func (a Audit) Outdated(at time.Time) bool {
 
 // Judge returns the offsets that Iggy lacks although nothing has allowed their deletion, or the zero value.
 func (a Audit) Judge(f Facts) Missing {
+	// Each of these explains the present start: it has been accounted for before, the gateway has given the records up,
+	// the audit knows nothing of the log's past, or the log had reached its size limit.
 	accounted := f.Start <= a.Position
 	givenUp := f.Start <= f.Pin.Keep || f.Head.Offset <= f.Needed
 	unknownPast := !a.Begun && !a.heldByPin(f)
@@ -186,6 +188,7 @@ func (a *Audit) noteOldest(first Witness, now time.Time) {
 func (a *Audit) noteEnd(f Facts) {
 	w, n := a.next, len(a.Witnesses)
 	a.next = Witness{Offset: f.End, Ms: f.EndAt.UnixMilli()}
+	// w.Ms is 0 on the first call, when no earlier end is known.
 	hasGrown := w.Ms != 0 && f.End > w.Offset
 	tooSoon := n > 0 && w.Ms-a.Witnesses[n-1].Ms < a.Limits.Ms/maxWitnesses
 	if !hasGrown || tooSoon || !a.retains(w, f.Now) {

@@ -77,6 +77,7 @@ func (p *Pin) Recover(offset uint64, start message.Position) {
 func (p Pin) CheckNodes(replicas []Replica) error {
 	var lacking []string
 	for _, r := range replicas {
+		// A node that cannot tell its pin is safe only if all nodes have shown theirs before.
 		safe := p.Everywhere
 		if r.Known {
 			safe = r.Stored && r.Offset <= p.Offset()
@@ -96,6 +97,7 @@ func (p Pin) CheckNodes(replicas []Replica) error {
 // that has executed the request.
 func (p Pin) checkRequest(first message.Position, now time.Time) error {
 	switch r := p.Request; {
+	// There is no request, or the start has moved since it was sent, or it is too old to arrive.
 	case r == Request{}, first > r.First, now.Sub(time.UnixMilli(r.SentMs)) >= RequestLifetime:
 		return nil
 	case r.Blocked:

@@ -90,6 +90,7 @@ func (l *Logs) AcceptLoss(ctx context.Context, id backend.Partition, principal s
 		if err == nil && found.Refused {
 			err = poll() // the loss has interrupted the first poll, so complete it
 		}
+		// A hole is a further loss, which does not make this call fail.
 		if err != nil && !stored.IsHoleError(err) {
 			return backend.Loss{}, err
 		}
@@ -98,8 +99,14 @@ func (l *Logs) AcceptLoss(ctx context.Context, id backend.Partition, principal s
 }
 
 // findLoss returns the first loss of a partition, other than one at the start of its log. It first calls use, which
-// polls the log, and fails with a loss.Refusal if the partition is refused. If there is no loss, the error is that of
-// use.
+// polls the log. The error of use decides how it goes on:
+//
+//   - A loss.Refusal is the loss itself.
+//   - After no error, findLoss looks for damaged pages, and then for holes.
+//   - After driver.ErrFailedRead, it looks only for holes. If it finds none, it fails.
+//   - Any other error is returned.
+//
+// If this gateway does not have the partition, the error is that of use, or else backend.ErrNotLeader.
 func (l *Logs) findLoss(ctx context.Context, id backend.Partition, use func() error) (p *Partition, found loss.Finding, err error) {
 	if p = l.find(id); p != nil {
 		p.loss.RecheckBase(ctx)
@@ -131,6 +138,7 @@ func (p *Partition) findHole(ctx context.Context) (found loss.Finding, _ error) 
 	}
 	defer p.loss.HolesLock.Unlock()
 	err := p.checkHoles(ctx, true)
+	// To is 0 until checkHoles has found a hole's Kafka offsets. Without those, the hole cannot be presented.
 	if h, ok := p.hidden.Holes.First(func(h bounds.Hole) bool { return !h.Accepted && h.To > 0 }); ok {
 		found = loss.OfHole(h)
 	}

@@ -48,6 +48,7 @@ func (b BaseFacts) NoOffsetsMissing() bool {
 	return b.VisibleStart <= b.DeletedBefore || b.HeadOffset == b.NoBaseNeededBefore
 }
 
+// diagnose calls a partition "sound" if its base, if any, can be read, and no offsets are missing before the log.
 func (b BaseFacts) diagnose(q *inquiry) Verdict {
 	exists, sound := b.Base.Exists(), b.UnusableErr == nil && b.NoOffsetsMissing()
 	switch {
@@ -77,6 +78,7 @@ func (b BaseFacts) diagnose(q *inquiry) Verdict {
 		return broken
 	case !exists: // the log start has moved for another reason
 		return Verdict{Step: NoBaseNeeded}
+	// Either no client needs the unreadable base any more, or Iggy's retention may have deleted beyond its cut.
 	case b.UnusableErr != nil && b.VisibleStart >= b.Base.Cut, b.IggyMayDelete && b.HeadOffset > b.Base.Cut:
 		return commit(DropBase, b.Base.Dropped()) // retention, in the gateway or in Iggy
 	case b.UnusableErr != nil:
@@ -103,6 +105,7 @@ func (b BaseFacts) laterBases(q *inquiry, sound bool) []rewrite.Name {
 
 // diagnoseGap is for an intact base that ends before the log begins.
 func (b BaseFacts) diagnoseGap(q *inquiry) Verdict {
+	// bridged is the same base, with its cut moved up to the log's first offset.
 	bridged, from := b.Base, max(b.VisibleStart, b.Base.Cut)
 	bridged.Cut = b.HeadOffset
 	switch {

@@ -8,6 +8,10 @@ import (
 // This file has the rules for a log that has lost its end. The simplest sign is a log that is shorter than it was. But
 // the log may have grown again, or have been purged and refilled. So the rules also compare its messages with those
 // that the lineage remembers (logend.Lineage). The same comparison shows when lost records have come back.
+//
+// In these rules, known is the lineage from before the request. If known.Lost is true, an earlier loss is still open,
+// and began at known.FirstLost. A Shortfall describes the loss as it looks now, so its FirstLost can differ. A first
+// lost position of 0 means that the whole log is lost.
 
 // maxPadding is the largest number of messages with which a log is padded up to the cut of its base.
 const maxPadding = 4 << 20
@@ -20,6 +24,8 @@ type Poll struct {
 	First logend.Landmark
 }
 
+// diagnose checks the log's length first, then an earlier loss, and then the log's first message. A log of full length
+// that begins with another message has been replaced, and is lost from position 0 on.
 func (p Poll) diagnose(q *inquiry) Verdict {
 	known, s := p.BeforeRequest.Lineage, Shortfall{BeforeRequest: p.BeforeRequest, LogEnd: p.End}
 	switch {
@@ -27,6 +33,7 @@ func (p Poll) diagnose(q *inquiry) Verdict {
 		return p.diagnoseShort(q)
 	case known.Lost && q.restored(known, p.BeforeRequest.Floor):
 		return Verdict{Step: EndRefusal, Finding: Finding{Shortfall: s}}
+	// The log has its former length again, but nothing proves that it has its former messages.
 	case known.Lost:
 		s.FirstLost = min(q.firstLost(known, p.End), known.FirstLost)
 	case !q.replaced(known.First, p.First, p.End):
@@ -41,8 +48,10 @@ func (p Poll) diagnoseShort(q *inquiry) Verdict {
 	s := Shortfall{BeforeRequest: p.BeforeRequest, FirstLost: q.firstLost(known, p.End), LogEnd: p.End}
 	switch {
 	case s.FirstLost < s.LogEnd: // even the remaining messages are those of another log
+	// The loss is new. Note the server's time, by which restored can later tell old messages from new ones.
 	case !known.Lost:
 		s.NoticedAt = q.ask(Question{About: ServerTime, Time: p.BeforeRequest.Began}).Time
+	// The log has grown into the range of an earlier loss. That may be some of the lost messages coming back.
 	case known.FirstLost < s.LogEnd:
 		s.PartlyRestored = q.restored(known, s.LogEnd)
 	}
@@ -71,6 +80,8 @@ func (r Recreation) diagnose(*inquiry) Verdict {
 // firstLost returns the first lost position of a log that now ends at end. That is end itself, unless the log's first
 // message shows that the whole log was replaced, in which case it is 0.
 func (q *inquiry) firstLost(known logend.Lineage, end message.Position) message.Position {
+	// The first message is not worth a request if the log is empty, if there is none to compare it with, or if the
+	// whole log is already known to be lost.
 	if end == 0 || !known.First.Known() || known.Lost && known.FirstLost == 0 {
 		return end
 	}
@@ -112,6 +123,8 @@ func (q *inquiry) restored(known logend.Lineage, end message.Position) bool {
 	return last.Known() && last.Appended < known.NoticedAt
 }
 
+// messageFrom returns the first message from a position on. It is the zero value if there is none, or if Iggy cannot
+// read it.
 func (q *inquiry) messageFrom(at message.Position) logend.Landmark {
 	return q.ask(Question{About: MessageFrom, Position: at, Optional: true}).Message
 }
@@ -147,6 +160,8 @@ func (s Shortfall) report() Verdict {
 // skips after a crash would then look like deleted segments.
 func (s Shortfall) diagnose(q *inquiry) Verdict {
 	cut := message.Position(s.Cut)
+	// No padding is added if there is no base (the cut is 0), if the partition was recreated, if the log still reaches
+	// beyond the cut, or if it would take too many messages.
 	if cut == 0 || s.Recreated || cut < s.FirstLost || cut-s.FirstLost > maxPadding {
 		return s.report()
 	}

@@ -69,6 +69,7 @@ type Segments struct {
 	Generation func() uint64
 	Now        func() time.Time
 
+	// confirmed is the pin that this leader has last stored on the server, or the zero value.
 	confirmed confirmation
 	// pinnedAt is where the log ended when this leader first stored a pin.
 	pinnedAt message.Position
@@ -114,6 +115,16 @@ func (s *Segments) Sample(ctx context.Context) (cleaner.Sample, error) {
 //
 // Delete can be repeated with the same sample. If the log's start has moved since, sample.Count is out of date. Delete
 // then uses a new count if nothing has been appended, and otherwise deletes nothing.
+//
+// A deletion cannot be undone, so Delete takes these steps, of which pin.go has those for the pin:
+//
+//  1. stillUnpinned: give up early if an earlier round is still waiting for a node of a cluster to get the pin.
+//  2. raise: move the pin to sample.End, in the journal and then on the server.
+//  3. replicas: ask each node of a cluster which pin it has.
+//  4. Sample: count the segments again.
+//  5. announce: in a cluster, check that the nodes' pins and any earlier request allow a request, and record the new
+//     one in the journal.
+//  6. send: request the deletion, and wait for its effect.
 func (s *Segments) Delete(ctx context.Context, sample cleaner.Sample, valid func() bool) error {
 	if sample.Count == 0 {
 		return nil
@@ -156,8 +167,11 @@ func (s *Segments) Delete(ctx context.Context, sample cleaner.Sample, valid func
 	return s.send(ctx, now.First, count, valid)
 }
 
-// send requests the deletion of count segments from a log that starts at first, and waits for its effect. If the
-// request was certainly not executed, or was answered without any effect, send notes that in the journal.
+// send requests the deletion of count segments from a log that starts at first, and waits for its effect.
+//
+// In a cluster, the journal's record of the request keeps further requests back (see announce). If the request was
+// certainly not executed, send removes that record (Withdraw). If it was answered but has no effect, send marks the
+// record as blocked (Block), so that later rounds report that reason.
 func (s *Segments) send(ctx context.Context, first message.Position, count uint32, valid func() bool) error {
 	exists := func() bool { return !s.Partition.Deleted() }
 	sent := false
@@ -165,7 +179,9 @@ func (s *Segments) send(ctx context.Context, first message.Position, count uint3
 		sent = true
 		return s.Caps.Segments.DeleteSegments(ctx, s.Partition.IggyTopic, s.Partition.Index, count)
 	})
+	// A request that succeeded or merely got no response may take effect, and is waited for below.
 	if err != nil && driver.AsUnanswered(err) == nil {
+		// The server may have got the request, so its record stays. In all other cases it was refused or never sent.
 		if sent && (ctx.Err() != nil || errors.Is(err, backend.ErrOutcomeUnknown)) {
 			return err
 		}

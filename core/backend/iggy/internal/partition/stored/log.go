@@ -142,6 +142,7 @@ func (l *Log) PollError(err error) error {
 		l.Partition.InvalidateTopic()
 		return fmt.Errorf("%w: %w", gone, err)
 	}
+	// What remains after this check is a rejection by the server that is not known to be temporary.
 	if driver.Code(err) == 0 || driver.Unreadable(err) || errors.Is(err, backend.ErrUnavailable) {
 		return err
 	}
@@ -161,6 +162,13 @@ func (e RejectedPoll) Unwrap() error { return e.error }
 //
 // Iggy reports the position of the last message, which is 0 both for an empty log and for a log with one message. Only
 // a poll that would return the message at position 0 tells the two apart. fromStart is true for such a poll.
+//
+// So a response is "empty" if it has no message and reports position 0. Its meaning depends on the floor:
+//
+//   - With a floor of 0, nothing can be lost. The end is 0, but that is certain only if fromStart is true.
+//   - With a floor of 1, the one message may have expired, or may be lost.
+//   - With a higher floor, the log is too short in either case. Unless fromStart is true, observe polls position 0.
+//     That poll comes through observe too, with fromStart set, and so polls no further here.
 func (l *Log) observe(ctx context.Context, polled driver.Polled, before logend.PollStart, fromStart bool) error {
 	end, certain := endOf(polled, before.Floor)
 	empty := polled.Current == 0 && len(polled.Messages) == 0
@@ -202,6 +210,8 @@ func (l *Log) keepsFirst(ctx context.Context, first logend.Landmark) bool {
 		return true
 	}
 	now := l.Clock.ServerTimeBefore(ctx, time.Now().Add(expiryMargin))
+	// now is 0 if the server's time is unknown. If the message's own time is unknown, the topic's creation is the
+	// earliest that it can be.
 	return now > 0 && now-min(now, cmp.Or(first.Appended, t.CreatedAt())) < uint64(t.Retention.Expiry)
 }
 
@@ -215,10 +225,13 @@ func (l *Log) observeFullLength(ctx context.Context, polled driver.Polled, befor
 		}
 	}
 	if fromStart {
+		// Examine has just compared the first message with the lineage, so this is still the same log.
 		l.Bounds.NoteCompared(before)
 	} else {
+		// Nothing was compared. If this may be another log, the next reader has to poll the first message.
 		l.Bounds.CheckContinuity(end, first, l.Clock)
 	}
+	// An empty response to a poll from the start is certain too: it would have had the message at position 0.
 	if !l.Bounds.ObserveEnd(before, end, certain || fromStart) {
 		return ErrTruncatedMeanwhile
 	}
