@@ -157,6 +157,7 @@ func (g *Groups) OffsetGroups() []string {
 	var groups []string
 	for key := range g.store.Scan(KeyOffset) {
 		group, p, ok := splitOffsetKey(key)
+		// The keys are sorted by group, so a group that is listed already is the last one.
 		if ok && (len(groups) == 0 || groups[len(groups)-1] != group) && g.exists(p) {
 			groups = append(groups, group)
 		}

@@ -82,6 +82,7 @@ func (p *ProducerIDs) reserve(ctx context.Context) error {
 	if err := p.store.Commit(ctx, []journal.Change{SetNumber(KeyProducers, first+idBlock)}); err != nil {
 		return err
 	}
+	// This is the allocator's first block.
 	if p.end == 0 {
 		p.salt = producerid.Start()
 	}

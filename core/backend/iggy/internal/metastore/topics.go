@@ -17,6 +17,10 @@ import (
 	"github.com/iggykafka/gateway/core/topicconfig"
 )
 
+// This file has what the journal stores about a topic as a whole: the entry that ties its Kafka ID to an Iggy topic,
+// its configs and its format. It also removes the keys of deleted topics. Package catalog decides when those change,
+// and its comment defines the terms.
+
 // Slot is where a topic is in Iggy: the name of its stream, and its numeric ID in that stream. The number stays when
 // the topic is renamed, and Iggy reuses it after the topic is deleted.
 type Slot struct {
@@ -197,6 +201,7 @@ func (s *Store) RaiseVersion(overrides map[string]string) (changes []journal.Cha
 	return changes
 }
 
+// raisesVersion reports whether a key is one that RaiseVersion stores.
 func raisesVersion(key string) bool {
 	return key == journal.KeyBatchTopics || key == journal.KeyRewrittenTopics
 }

@@ -7,6 +7,9 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/journal"
 )
 
+// This file stores each partition's transaction index, so that a new leader need not read the whole log to rebuild it.
+// The index is one checkpoint, plus one key for each aborted transaction.
+
 // transactionsVersion is the first byte of a TransactionCheckpoint. It also covers the
 // partition's values under KeyAborted. All numbers are big-endian.
 const transactionsVersion = 1
@@ -77,6 +80,7 @@ func (s *Store) DiffAborted(p backend.Partition, want []backend.AbortedTransacti
 		}
 	}
 	for _, a := range want {
+		// LastStable is not stored, so it must not count in the comparison.
 		a.LastStable = 0
 		if old, ok := stored[a.FirstOffset]; !ok || old != a {
 			added = append(added, a)

@@ -51,7 +51,8 @@ type Assigned struct {
 	deps     AssignedDeps
 	acquired chan struct{} // wakes FenceAcquired; has capacity 1
 
-	mu   sync.Mutex
+	mu sync.Mutex
+	// held has this gateway's assignments, by topic and partition index.
 	held map[uuid.UUID]map[int32]*holding
 	// unfenced has the topics with partitions that FenceAcquired has not seen.
 	unfenced map[uuid.UUID]bool
@@ -61,7 +62,8 @@ type Assigned struct {
 // topic is renamed in Iggy.
 type holding struct {
 	Assignment
-	term     *fence.Term
+	term *fence.Term
+	// released is true once Release has stopped the partition, which is then not built again in this term.
 	released bool
 	epoch    assignedEpoch
 }

@@ -50,6 +50,7 @@ type auditor struct {
 	hidden *bounds.Hidden
 	sizes  *bounds.Sizes
 	audits *bounds.Audits
+	// saved builds the journal changes that store the audit.
 	saved  *bounds.Checkpoint
 	loss   *recovery.LossHandler
 	sparse bool // the server may skip Kafka offsets, which then look like missing records
@@ -86,10 +87,12 @@ func (a *auditor) facts(audit *logstart.Audit) (_ logstart.Facts, ok bool) {
 		Seen: s.Seen, Now: now, Sparse: a.sparse, End: s.Tail.Offset, EndAt: now.Add(-time.Since(a.bounds.EndConfirmedAt(s))),
 	}
 	first := s.Lineage.First
+	// The message at the start is known from a poll, which gave it a size, or else from the lineage.
 	f.HasFirst = s.First.Size > 0 || first.Known() && first.Position == s.Start
 	if clock := a.env.cfg.Clock; clock.Reliable() {
 		f.OldestMs = clock.LocalMs(cmp.Or(s.First.Appended, t.CreatedAt()))
 	}
+	// The audit has already accounted for this start, so the remaining facts are not needed.
 	if s.Start <= audit.Position {
 		return f, true
 	}
@@ -166,10 +169,12 @@ func (a *auditor) keepExpiredStart(ctx context.Context) error {
 		return nil
 	}
 	s, t, clock := a.bounds.Snapshot(), a.who.Topic(), a.env.cfg.Clock
+	// Do nothing if the start or its append time is unknown, or if the journal has that start already.
 	if t == nil || !s.BoundsKnown() || !s.OffsetsKnown() || s.First.Appended == 0 || s.Head.Offset <= a.hidden.TrimmedStart.Load() {
 		return nil
 	}
 	limit := catalog.RetentionMs(t.Retention)
+	// Do nothing if records never expire, if the clock cannot be relied on, or if the first record is too young.
 	if limit < 0 || !clock.Confirm(ctx) || a.env.Now().UnixMilli()-clock.LocalMs(s.First.Appended) <= limit {
 		return nil
 	}
@@ -258,6 +263,7 @@ type logSize struct {
 func (a *auditor) measure(ctx context.Context, start message.Position) (logSize, error) {
 	t := a.who.Topic()
 	switch {
+	// The partition is deleted, or has had no size limit.
 	case t == nil, a.audits.Get().Limits.Bytes == 0:
 		return logSize{}, nil
 	case a.env.caps.RetentionFaults && t.Info.Partitions > 1: // the limit is for all partitions, whose past sizes are unknown
@@ -272,6 +278,7 @@ func (a *auditor) measure(ctx context.Context, start message.Position) (logSize,
 			end, size, messages := int64(d.CurrentOffset)+1, int64(d.SizeBytes), int64(d.MessagesCount) // #nosec G115 -- no log is that large
 			segment := cmp.Or(t.SegmentSize(), maxSegmentBytes)
 			// The statistics may be from a node that lags, or from one that still has the missing records.
+			// unseen estimates the bytes of the known messages that they lack.
 			unseen := max(int64(a.bounds.Snapshot().End)-end, 0) * a.sizes.MeanSize()
 			withoutMissing := end-messages >= int64(start)
 			return logSize{before: size + unseen + segment + maxSendBytes, full: withoutMissing && size >= leftByCleaner(t, segment)}, nil

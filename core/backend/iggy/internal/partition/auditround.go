@@ -34,6 +34,7 @@ func (l *Logs) AuditStarts(ctx context.Context) {
 			if !p.Maintainable() {
 				continue
 			}
+			// The topic's limits have been raised. After a new poll, the audit can stop allowing for the former ones.
 			if audit := p.bounds.Audits.Get(); audit.Begun && audit.Outdated(time.Now()) {
 				_ = p.loss.PollBounds(ctx)
 			}
@@ -73,6 +74,8 @@ func (l *Logs) pollMoved(ctx context.Context, t *Topic) {
 	for _, d := range details.Partitions {
 		p := find(t.Partitions, int64(d.Id))
 		removed := d.CurrentOffset + 1 - d.MessagesCount
+		// Skip a partition whose audit has not begun, that has had at most one message, or that has lost no further
+		// messages since its last poll.
 		if !audited(p) || d.CurrentOffset == 0 || removed == last.removed[d.Id] {
 			continue
 		}

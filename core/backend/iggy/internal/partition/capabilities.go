@@ -30,6 +30,7 @@ func remediesOf(caps *driver.Capabilities) remedies {
 	}
 }
 
+// orElse returns capability, or fallback if that is a nil interface.
 func orElse[T any](capability, fallback T) T {
 	if any(capability) == nil {
 		return fallback

@@ -60,6 +60,8 @@ func (l *Logs) CheckpointEvery(ctx context.Context, interval time.Duration) {
 // Checkpoint stores the latest log end offsets and transaction indexes.
 func (l *Logs) Checkpoint(ctx context.Context) { l.saveAll(ctx, l.all()) }
 
+// saveAll stores the latest ends, transaction indexes and producers of partitions that this gateway is about to stop
+// leading.
 func (l *Logs) saveAll(ctx context.Context, partitions iter.Seq[*Partition]) {
 	for p := range partitions {
 		p.bounds.KeepLatest()

@@ -102,6 +102,7 @@ func (l cleanerLog) Scan(ctx context.Context, from, to int64, visit func(cleaner
 	var r cleaner.Record
 	visitKey := func(k format.Keyed) bool {
 		r.Offset, r.Key, r.Tombstone, r.Size = k.Offset, k.Key, k.Tombstone, k.Size
+		// Skip the records before from, and stop at to.
 		return k.Offset < from || k.Offset < to && visit(r)
 	}
 	var undecodable error
@@ -119,6 +120,7 @@ func (l cleanerLog) FirstAppended(ctx context.Context, from, to int64) (ms int64
 	if view != nil {
 		from, ms, err = view.AppendedSince(ctx, from, math.MinInt64)
 	}
+	// from is now the first batch of the base. Only if the base has none has it reached the cut, and the log is read.
 	if err != nil || from < cut {
 		return ms, err == nil && from < to, err
 	}

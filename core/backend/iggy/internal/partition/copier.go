@@ -122,6 +122,7 @@ func (c *copier) copyMessages(ctx context.Context, messages []message.Message) e
 		From: times[0].offset, Room: math.MaxInt32, History: c.p.bounds.History.Get(),
 		View: batchcache.View{Compacted: c.state, LogAppendTime: c.p.LogAppendTime()},
 	})
+	// retained removes the records before the log start offset.
 	retained := format.Filter{Memory: c.p.bases.Memory, From: c.state.Start(), Until: math.MaxInt64}
 	for _, built := range batches {
 		firstAfter := sort.Search(len(times), func(i int) bool { return times[i].offset > built.LastOffset() })

@@ -52,11 +52,13 @@ func (p *Partition) writeDeferredMarkers(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	// Use the partition's writer directly, because Logs.Get would call writeDeferredMarkers again.
 	own := func(context.Context, backend.Partition) (*writer.Writer, error) { return p.Writer, p.CheckWritable() }
 	for _, err := range appendMarkers(ctx, own, markers, p.env.Now()) {
 		switch {
 		case errors.As(err, new(loss.Refusal)):
 			return nil // the caller may be about to accept the loss
+		// A marker that is rejected for its producer's or its coordinator's epoch is dropped like a written one.
 		case err != nil && !errors.Is(err, backend.ErrInvalidProducerEpoch) && !errors.Is(err, backend.ErrCoordinatorFenced):
 			return part.TranslateUnsent(err)
 		}

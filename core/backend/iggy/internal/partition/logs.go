@@ -31,6 +31,10 @@ import (
 	"github.com/iggykafka/gateway/internal/util/tasks"
 )
 
+// This file has Logs, the set of all partitions that a gateway serves. It builds and closes partitions as the catalog
+// reports changes of topics, and prepares each for its first request (Get). partition.go builds one partition, and
+// tenure.go limits it to the time in which this gateway leads it.
+
 // Config is the settings of all partitions.
 type Config = part.Config
 
@@ -102,7 +106,8 @@ type topicStats struct {
 	bases     *base.Listing
 	envelopes writer.Envelopes
 	evicted   atomic.Int64 // see Topic.EvictedKeys
-	survey    survey
+	// survey is for the audits of the partitions' starts; see auditround.go.
+	survey survey
 }
 
 // Topic is a topic with its partitions. It is immutable; a change replaces it.
@@ -204,6 +209,7 @@ func (l *Logs) openTopic(id uuid.UUID, described *catalog.Topic, old *Topic, ope
 
 // closeReplaced closes the partitions of old that its replacement t does not have. t is nil if the topic was deleted.
 func (l *Logs) closeReplaced(old, t *Topic) {
+	// gone is true if the topic was deleted, or is no longer at the same place in Iggy.
 	gone := t == nil || t.At != old.At
 	if gone {
 		old.stats.SetPartitions(nil)
@@ -296,6 +302,7 @@ func find(partitions []*Partition, index int64) *Partition {
 	return nil
 }
 
+// search returns where the partition with an index is in a Topic's list, or where it would be inserted.
 func search(partitions []*Partition, index int64) (int, bool) {
 	return part.Search(partitions, index, func(p *Partition) uint32 { return p.Index })
 }

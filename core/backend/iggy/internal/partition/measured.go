@@ -24,6 +24,7 @@ func (w *rewriter) Remember(ctx context.Context, m cleaner.Measured) (cleaner.Me
 	if err != nil {
 		return m, err
 	}
+	// The measurement is out of date if its last message is gone, or if the log has been truncated since.
 	if appended == 0 || w.p.bounds.TruncationCount() != m.Truncations {
 		return m, cleaner.ErrStale
 	}
@@ -41,6 +42,7 @@ func (w *rewriter) Remember(ctx context.Context, m cleaner.Measured) (cleaner.Me
 // Recall implements cleaner.Rewriter.
 func (w *rewriter) Recall(ctx context.Context) (*cleaner.Measured, error) {
 	truncations, stored := w.p.bounds.TruncationCount(), w.p.Cleanup().Measured
+	// No measurement is stored, or the log's start has moved since.
 	if stored.Appended == 0 || stored.First != w.p.bounds.Positions().Start {
 		return nil, nil
 	}

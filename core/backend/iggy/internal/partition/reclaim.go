@@ -33,6 +33,7 @@ func (l cleanerLog) Report(ctx context.Context, problem cleaner.Problem, cause e
 	p, now := l.p, l.p.env.Now()
 	_ = p.Journal.ChangeCleanup(ctx, p.ID, func(c *metastore.Cleanup) { // after an error, the next round reports again
 		switch {
+		// Nothing is stored for a deleted partition, or if the problem is the same as before.
 		case p.Deleted(), c.Problem == string(problem):
 		case cause == nil:
 			c.Problem, c.Detail, c.Since = "", "", time.Time{}

@@ -17,6 +17,10 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/writer"
 )
 
+// This file implements backend.Transactions: it writes transaction markers, and answers queries from the partitions'
+// transaction indexes (package txn). An index can lag behind its log, so each query first brings it up to date with
+// followLog. deferred.go handles the markers of a topic that has disappeared.
+
 // WriteMarkers implements backend.Transactions. A marker is queued and sent like a batch.
 func (l *Logs) WriteMarkers(ctx context.Context, markers []backend.Marker) []error {
 	errs := appendMarkers(ctx, l.writerOf, markers, l.env.Now())
@@ -41,6 +45,7 @@ func (l *Logs) WriteMarkers(ctx context.Context, markers []backend.Marker) []err
 func (l *Logs) saveAborts(ctx context.Context, markers []backend.Marker, errs []error) {
 	var saves sync.WaitGroup // the journal combines their commits
 	for i, m := range markers {
+		// Skip the markers that were not written, commits, and aborts that raise the producer's epoch.
 		if errs[i] != nil || m.Commit || m.EpochPerTransaction {
 			continue
 		}

@@ -12,6 +12,9 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/journal"
 )
 
+// Iggy cannot delete single records, so this file moves the log start offset in the journal instead. That is called a
+// "trim". It serves DeleteRecords, retention, and the auditor's keepStart.
+
 // DeleteRecords moves the log start offset that Kafka clients see, and returns it.
 //
 // Iggy deletes only whole segments, so the new start is stored in the journal. The records stay in Iggy, and native
@@ -91,6 +94,7 @@ func (p *Partition) trim(ctx context.Context, before int64, truncations int) err
 	if err := p.Journal.Commit(ctx, append([]journal.Change{metastore.SetNumber(key, before)}, p.bounds.Checkpoint.UnsavedLineage()...)); err != nil {
 		return err
 	}
+	// outdated is the reason why the stored start must not be applied, or nil.
 	outdated := p.loss.BetweenTruncations(func() error {
 		switch {
 		case p.Deleted():
@@ -111,6 +115,7 @@ func (p *Partition) trim(ctx context.Context, before int64, truncations int) err
 		switch trimmed := p.hidden.TrimmedStart.Load(); {
 		case errors.Is(outdated, backend.ErrUnknownTopic) && !p.Journal.HasTopic(p.ID.Topic): // otherwise the topic may return
 			return []journal.Change{{Key: key}, p.bounds.Checkpoint.LineageChange(logend.Lineage{})}
+		// Store the previous start again. If there was none, the key is deleted below.
 		case trimmed > 0:
 			return append(p.bounds.Checkpoint.UnsavedLineage(), metastore.SetNumber(key, trimmed))
 		}

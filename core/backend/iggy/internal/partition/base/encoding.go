@@ -101,6 +101,7 @@ func (p producer) restore() *producerstate.Producer {
 	return restored
 }
 
+// checksum returns the CRC of a message's content, which also covers the base's name and the message's position.
 func checksum(name rewrite.Name, position int, content []byte) uint32 {
 	place := binary.BigEndian.AppendUint64([]byte(name.String()), uint64(position)) // #nosec G115 -- only for the checksum
 	return crc32.Update(crc32.Checksum(place, castagnoli), castagnoli, content)
@@ -152,6 +153,7 @@ func decodePage(body []byte) (entries []Entry, _ error) {
 // decodeTrailer reads the trailer that is at a position of a base.
 func decodeTrailer(name rewrite.Name, position int, body []byte) (*trailer, error) {
 	var t trailer
+	// The trailer must describe this base, and list one page for each message before it.
 	if json.Unmarshal(body, &t) != nil || t.Base.Name != name || t.Base.Cut != name.Cut || t.Base.Start < 0 || t.Base.Start > name.Cut || len(t.Pages) != position {
 		return nil, errCorrupt
 	}

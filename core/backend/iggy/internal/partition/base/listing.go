@@ -20,7 +20,8 @@ type Listing struct {
 	// private is true once the stream of bases is known to be encrypted, or the topic's own stream is known not to be.
 	private atomic.Bool
 
-	busy   part.Mutex // held during a request; it guards the rest
+	busy part.Mutex // held during a request; it guards the rest
+	// began is when the request for the list began, and stream is the stream that it listed.
 	began  time.Time
 	stream string
 	names  map[int32][]rewrite.Name // by partition

@@ -205,10 +205,12 @@ func (o *opened) readPages(ctx context.Context, first, count int, visit func(Ent
 	}
 	switch {
 	case err == nil:
+		// Forget the damaged page if it is among those that have just been read.
 		if p := o.damaged.Load(); p != nil && o.Pages[first].First <= p.First && p.First < o.Pages[first+count-1].Next {
 			o.damaged.CompareAndSwap(p, nil)
 		}
 		return !slices.ContainsFunc(entries, func(e Entry) bool { return !visit(e) }), nil
+	// The error is not a sign of damage.
 	case !stored.Failed(err) && !errors.Is(err, errCorrupt):
 		return false, err
 	case count == 1:

@@ -47,6 +47,7 @@ func (v *View) stored(ctx context.Context, from, until int64, wanted func(page) 
 			bytes += v.Pages[i+count].Bytes
 		}
 		if count > 0 {
+			// Skip the batches before from, and stop at until.
 			more, err := v.readPages(ctx, i, count, func(e Entry) bool { return e.LastOffset() < from || e.BaseOffset < until && visit(e) })
 			if !more {
 				return err
@@ -67,6 +68,7 @@ func (v *View) visible(ctx context.Context, from, until int64, exact bool, visit
 	}
 	err := v.stored(ctx, from, until, nil, func(e Entry) bool {
 		e.Batch, failure = filter.Apply(ctx, e.Batch)
+		// The filter has failed, or has left no record from the offset from on.
 		if e.Bytes == nil || e.LastOffset() < from {
 			return failure == nil
 		}
@@ -169,6 +171,7 @@ func (v *View) FindMaxTime(ctx context.Context, memory timesearch.Partition, fro
 			continue
 		}
 		err := v.times(ctx, memory, max(from, p.First), p.Next, math.MinInt64, func(r backend.Found) bool {
+			// Take the first record found, a larger timestamp, or the same timestamp at a lower offset.
 			if best.Offset < 0 || r.Timestamp > best.Timestamp || r.Timestamp == best.Timestamp && r.Offset < best.Offset {
 				best = r
 			}

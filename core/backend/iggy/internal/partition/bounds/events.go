@@ -74,6 +74,7 @@ func (t *Tracker) ObserveStart(start message.Position, first logstart.FirstMessa
 func (t *Tracker) ObserveMessages(truncations int, first, last logend.Landmark, fromStart bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
+	// Any message at the known start can serve as the lineage's first message, if the lineage has none yet.
 	atStart := !t.start.StartAt.IsZero() && first.Position == t.start.Start
 	t.end.ObserveMessages(truncations, first, last, fromStart || atStart && !t.end.Lineage.First.Known())
 }
@@ -294,9 +295,11 @@ func (t *Tracker) reconcile(r logend.Report, now time.Time) (settled bool) {
 		todo, endDue := t.end.Reconcile(r, now)
 		// Only the first message tells whether native messages continue the log, or have refilled it.
 		mayBeRefilled := t.end.Foreign(r.End) && t.start.Expired(now)
+		// Renew a doubt only on news, because a new doubt keeps the poll in flight from ending the old one.
 		if (r.Unexplained || mayBeRefilled) && (r.News() || !t.start.StartDoubted()) {
 			t.start.Doubt(now)
 		}
+		// A poll for the start is due if the start is known, but doubted.
 		startDue := !t.start.StartAt.IsZero() && t.start.StartDoubted()
 		todo.Wake = todo.Wake || startDue && t.start.Expired(now)
 		unused := t.end.EndAt.IsZero() && t.Watchers.Len() == 0 // its first reader will poll in any case

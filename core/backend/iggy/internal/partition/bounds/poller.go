@@ -191,6 +191,7 @@ type pace struct{ routine, urgent time.Time }
 // example, a routine check of 32 KiB postpones the next one by 2 s. If this check is late, up to slack of that delay
 // is deducted, so that the timing of the rounds does not lower the rate.
 func (o *Poller) due(p *pace, stream string, topics []*Stats, now time.Time, slack time.Duration) []*Stats {
+	// If no routine check is due, check only the urgent topics, and none if their check is not due either.
 	next, rate := &p.routine, routineRate
 	if now.Before(p.routine) {
 		next, rate = &p.urgent, urgentRate

@@ -97,6 +97,7 @@ func (p *Profile) insert(i int, s Span) {
 	} else {
 		p.spans = slices.Insert(p.spans, i, s)
 	}
+	// While this span can still grow, one span more than maxSpans is allowed.
 	if p.spans[i].Bytes < spanBytes && len(p.spans) <= maxSpans+1 {
 		return
 	}

@@ -98,6 +98,7 @@ func (s *Sizes) Raise(size float64) {
 	s.bytes = max(s.bytes, size)
 }
 
+// swapSeeded sets seeded, and returns its previous value.
 func (s *Sizes) swapSeeded(seeded bool) (old bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -160,6 +161,7 @@ func (t *Tracker) statistics(ctx context.Context) ([]iggcon.PartitionContract, e
 	}
 	if last := stats.statistics.Load(); last != nil {
 		i, ok := part.Search(*last, int64(t.who.Index), func(d iggcon.PartitionContract) uint32 { return d.Id })
+		// Statistics without messages are not reused, because the partition may still have been loading.
 		if ok && (*last)[i].MessagesCount > 0 && reportOf(&(*last)[i], 0).End >= t.Positions().End {
 			return *last, nil
 		}

@@ -39,8 +39,9 @@ const (
 // Stats compares the server's statistics of a topic with the known bounds of its partitions.
 type Stats struct {
 	Source
-	At      driver.Topic
-	poller  *Poller
+	At     driver.Topic
+	poller *Poller
+	// tracked has the partitions that this gateway serves; see SetPartitions.
 	tracked atomic.Pointer[[]*Tracker]
 
 	// followed is true while the poller checks the topic. Readers set used, and the poller clears it in each round.
@@ -233,10 +234,13 @@ func (t *Stats) describeAfter(ctx context.Context, needed time.Time) {
 // gateway knows of. Its statistics are then not needed.
 func (t *Stats) explains(listed *iggcon.Topic, partitions []*Tracker) bool {
 	switch {
+	// The last statistics are no basis: they left a question open, were for other partitions, or may be from before a
+	// restart of the server.
 	case t.unexplained, !slices.Equal(t.reported, partitions), t.generation != t.Generation():
 		return false
 	case *listed == t.listed:
 		return true
+	// The entry has changed in a way that appends alone cannot cause.
 	case listed.CreatedAt != t.listed.CreatedAt, listed.PartitionsCount != t.listed.PartitionsCount, listed.MessagesCount <= t.listed.MessagesCount:
 		return false
 	}
@@ -271,6 +275,7 @@ func (t *Stats) describe(ctx context.Context, partitions []*Tracker) (native boo
 	}
 	t.unexplained = false
 	for i, p := range partitions {
+		// A partition without an earlier report is compared with one whose removed is -1, so it counts as changed.
 		r, previous := &reports[i], report{removed: -1}
 		if j, ok := search(t.reported, int64(p.who.Index)); ok && t.reported[j] == p {
 			previous = t.reports[j]

@@ -159,6 +159,7 @@ func (f *Batches) OffsetSize() float64 {
 	if v := f.recent.Load(); v != nil {
 		return v.bytes / v.offsets
 	}
+	// Without a sample, use the log's first message, if that is known to be a batch.
 	if first := f.Bounds.Snapshot().First; first.After.Offset > first.Before.Offset {
 		return max(1, float64(first.Size)/float64(first.After.Offset-first.Before.Offset))
 	}

@@ -144,6 +144,7 @@ func (s *search) probe(ctx context.Context, from, until message.Position) (befor
 				}
 				polled.Release()
 				return expected, expected.After(&b), true, nil
+			// The message is displaced. Keep the earliest such message; a position of 0 stands for none so far.
 			case s.displaced.at == 0 || message.PositionOf(m) < s.displaced.at:
 				s.displaced.at, s.displaced.expected = message.PositionOf(m), expected
 			}
@@ -340,6 +341,7 @@ func (f *Batches) refreshTail(ctx context.Context, s bounds.Snapshot) (settled b
 		return false, err
 	}
 	known := tail // the last mark that is certain
+	// tail equals low if the search has found no batch after the known tail.
 	if tail == low {
 		known = s.Tail
 	}
@@ -396,6 +398,7 @@ func (f *Batches) refreshHead(ctx context.Context) error {
 	holes.Remove(func(h bounds.Hole) bool { return h.Next < s.Start })
 	// If the log starts with a hole, keep the hole's first offset as the start. A consumer that waits there would
 	// otherwise be out of range, and could reset to the end.
+	// That offset is known if the hole is accepted, or if its To has been set.
 	if h, ok := holes.First(func(h bounds.Hole) bool { return h.First <= s.Start }); ok && (h.Accepted || h.To > 0) {
 		head.Offset = h.From
 	}

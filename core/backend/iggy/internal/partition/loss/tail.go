@@ -96,6 +96,7 @@ func (q *inquiry) firstLost(known logend.Lineage, end message.Position) message.
 // response may be from a node that has deleted less, provided that the known message still follows.
 func (q *inquiry) replaced(known, first logend.Landmark, end message.Position) bool {
 	switch {
+	// There is nothing to compare, or retention may have deleted the known message.
 	case !known.Known() || !first.Known() || first.Position > known.Position:
 		return false
 	case first.Position == known.Position || end <= known.Position:
@@ -160,8 +161,8 @@ func (s Shortfall) report() Verdict {
 // skips after a crash would then look like deleted segments.
 func (s Shortfall) diagnose(q *inquiry) Verdict {
 	cut := message.Position(s.Cut)
-	// No padding is added if there is no base (the cut is 0), if the partition was recreated, if the log still reaches
-	// beyond the cut, or if it would take too many messages.
+	// No padding is added if there is no base (the cut is 0), if the partition was recreated, if the loss begins after
+	// the cut, or if it would take too many messages.
 	if cut == 0 || s.Recreated || cut < s.FirstLost || cut-s.FirstLost > maxPadding {
 		return s.report()
 	}

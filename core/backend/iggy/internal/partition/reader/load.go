@@ -129,6 +129,7 @@ func (r *read) keep(response polled, batches []batchcache.Batch, taken int64) {
 	tailed, nearEnd := p.tailed.Load(), p.fitsTail(tailBursts*(r.end-response.next))
 	for i := range batches {
 		switch b := &batches[i]; {
+		// tailed-1 is the log end offset that a reader has last reached, and 0 means that none has.
 		case tailed > 0 && batches[0].BaseOffset >= tailed-1 && nearEnd:
 			b.Class = batchcache.Tail // these batches were appended after a reader had reached the end
 		case b.BaseOffset < taken:
@@ -222,6 +223,7 @@ func (r *read) aheadCount(available int64) int64 {
 	for count > max(fits, 0) {
 		count /= 2 // halving keeps the number of different sizes small, so that polls can reuse buffers
 	}
+	// Less than about half of the next read is not worth a poll.
 	if 2*count < needed-1 {
 		return 0
 	}

@@ -170,6 +170,7 @@ func (l *timeLookup) largest(ctx context.Context) (backend.Found, error) {
 	found := NotFound
 	for high, count := l.span.End, l.firstCount(); high > l.span.Start; count = min(4*count, maxPollCount) {
 		low := max(l.span.Start, high-message.Position(count))
+		// here is this chunk's record with the largest timestamp, and oldest is its earliest append time, in µs.
 		here, oldest := NotFound, uint64(math.MaxUint64)
 		l.least = math.MinInt64
 		err := l.scan(ctx, low, high, count, func(offset, timestamp int64, appended uint64) bool {
@@ -201,6 +202,7 @@ func (l *timeLookup) scan(ctx context.Context, at, end message.Position, count i
 		hidden = l.view.Compacted.Cursor(0)
 	)
 	visitVisible := func(offset, ms int64) bool {
+		// Skip the records that are outside the bounds or hidden.
 		return offset < l.Start || offset >= l.End || hidden.Hides(offset) || visit(offset, ms, m.Header.Timestamp)
 	}
 	for at = l.p.Format.SkipHidden(l.view, at); at < end; at = l.p.Format.SkipHidden(l.view, at) {

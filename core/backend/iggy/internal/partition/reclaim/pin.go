@@ -65,6 +65,7 @@ func (s *Segments) store(ctx context.Context, valid func() bool) error {
 func (s *Segments) replicas(ctx context.Context, first bool) ([]logstart.Replica, error) {
 	for checks := 1; ; checks++ {
 		replicas, err := s.Caps.Segments.Pins(ctx, s.Partition.IggyTopic, s.Partition.Index, uint64(s.pinnedAt)) // #nosec G115 -- not negative
+		// A node lags if it has responded, but has no pin yet.
 		lags := slices.ContainsFunc(replicas, func(r logstart.Replica) bool { return r.Known && !r.Stored })
 		if err != nil || !first || !lags || checks == deletionChecks {
 			return replicas, err
@@ -82,6 +83,7 @@ func (s *Segments) replicas(ctx context.Context, first bool) ([]logstart.Replica
 // a write. On server 0.9, a write during the election that follows a node's return can stop the partition.
 func (s *Segments) stillUnpinned(ctx context.Context, keep message.Position) error {
 	pin := s.pin()
+	// Unless the server is known to have a pin that reaches keep, Delete has to store one first.
 	if !pin.Pinned || pin.Keep < keep || s.confirmed != (confirmation{pin.Keep, s.Generation()}) {
 		return nil
 	}
@@ -154,6 +156,7 @@ func (s *Segments) restore(ctx context.Context) error {
 func (s *Segments) followRetention(ctx context.Context) error {
 	state := s.Bounds.Snapshot()
 	start := s.Bounds.VisibleAt(state).Start
+	// There is nothing to do unless Iggy's retention applies, and Iggy still stores records before the start.
 	if !s.limited() || !state.BoundsKnown() || start <= state.Head.Offset {
 		return nil
 	}

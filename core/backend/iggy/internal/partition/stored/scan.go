@@ -18,6 +18,10 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/message"
 )
 
+// A single poll may not return what it asks for: the response can be too large, and messages can be damaged, missing or
+// written too late to count. This file reads a range of the log in spite of that. It leaves the size of each poll to
+// limit.go, unreadable and omitted messages to damage.go, and failed reads to holes.go.
+
 // pollsPerFetch limits how long one fetch searches for unreadable messages. The next fetch
 // continues from there.
 const pollsPerFetch = 64
@@ -84,6 +88,7 @@ func (s *Scanner) Fetch(ctx context.Context, at, until message.Position, count i
 				count = int(tail.Range.First - at) // the messages before the torn tail are served
 			case err != nil:
 				return driver.Polled{}, at, err
+			// ok means that the unreadable message was salvaged. Return it if it is next, and else poll up to it.
 			case ok && message.PositionOf(&salvaged) == at:
 				return s.responseOf(salvaged), at + 1, nil
 			case ok:
