@@ -170,7 +170,7 @@ func (c *Catalog) recoverRewrites(ctx context.Context, s *survey, created *creat
 		}
 		overrides, err := c.deps.Meta.Overrides(metastore.TopicKey(metastore.KeyConfigs, id))
 		if err != nil || topicconfig.Rewrites(overrides) {
-			continue // describe reports the error
+			continue // buildTopic reports the error
 		}
 		format, _ := metastore.ReadFormat(c.deps.Meta, id)
 		rewritten, err := c.hasBaseStream(s, f.Listing, format)

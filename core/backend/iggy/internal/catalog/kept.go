@@ -98,7 +98,7 @@ func (c *Catalog) review(ctx context.Context) {
 		if served != nil && served.Slot != slot {
 			continue // release 0.4.0 has given the topic a second entry
 		}
-		atHome, err := e.update(slot, streams, m)
+		atHome, err := e.applyCensuses(slot, streams, m)
 		if err != nil {
 			return
 		}
@@ -149,10 +149,10 @@ func (c *Catalog) takeCensuses(ctx context.Context) (streams map[string]census, 
 	return streams, complete
 }
 
-// update applies the censuses to the entry, which is stored in slot. It marks the entry as deleted if the stream with
+// applyCensuses updates the entry, which is stored in slot. It marks the entry as deleted if the stream with
 // its stream's number lacks the topic. If the topic is still in its slot, it records the topic's name and its stream's
 // number. atHome is true if the topic that is now in the slot may be the entry's.
-func (e *entry) update(slot metastore.Slot, streams map[string]census, m matcher) (atHome bool, _ error) {
+func (e *entry) applyCensuses(slot metastore.Slot, streams map[string]census, m matcher) (atHome bool, _ error) {
 	for name, s := range streams {
 		t, present := s.topics[slot.Number]
 		if present {

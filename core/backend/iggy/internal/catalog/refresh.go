@@ -120,7 +120,7 @@ func (c *Catalog) buildTopics(s *survey, created *creation) (topics []*Topic, ch
 	for i, f := range s.found {
 		e := c.entries[f.Slot]
 		cached := c.cache.get(e.ID)
-		t, err := c.update(cached, f.Listing, e)
+		t, err := c.currentTopic(cached, f.Listing, e)
 		if err != nil {
 			return nil, nil, err
 		}
@@ -238,17 +238,17 @@ func (c *Catalog) listingOf(at driver.Topic, name string, t driver.TopicInfo) Li
 	}
 }
 
-// update returns the cached Topic if that is still right, and builds a new one otherwise. cached may be nil.
+// currentTopic returns the cached Topic if that is still right, and builds a new one otherwise. cached may be nil.
 //
 // A change of the topic's configs need not show in its listing, so two flags of the entry count too. altered means that
 // the overrides or the defaults have changed. inDoubt means that a commit of the overrides had an unknown outcome and
 // may take effect at any time, so the journal is read again.
-func (c *Catalog) update(cached *Topic, l Listing, e entry) (*Topic, error) {
+func (c *Catalog) currentTopic(cached *Topic, l Listing, e entry) (*Topic, error) {
 	if cached == nil || cached.Listing != l || e.altered {
-		return c.describe(l, e.ID)
+		return c.buildTopic(l, e.ID)
 	}
 	if e.inDoubt {
-		t, err := c.describe(l, e.ID)
+		t, err := c.buildTopic(l, e.ID)
 		if err != nil || !sameConfigs(t, cached) {
 			return t, err
 		}
@@ -263,8 +263,8 @@ func sameConfigs(a, b *Topic) bool {
 		slices.Equal(a.Info.Undeclared, b.Info.Undeclared)
 }
 
-// describe builds a Topic from a listing, and from the overrides and the format that the journal has for it.
-func (c *Catalog) describe(l Listing, id uuid.UUID) (*Topic, error) {
+// buildTopic builds a Topic from a listing, and from the overrides and the format that the journal has for it.
+func (c *Catalog) buildTopic(l Listing, id uuid.UUID) (*Topic, error) {
 	stored, err := c.deps.Meta.Overrides(metastore.TopicKey(metastore.KeyConfigs, id))
 	if err != nil {
 		return nil, err

@@ -120,7 +120,7 @@ func (l cleanerLog) FirstAppended(ctx context.Context, from, to int64) (ms int64
 	if view != nil {
 		from, ms, err = view.AppendedSince(ctx, from, math.MinInt64)
 	}
-	// from is now the first batch of the base. Only if the base has none has it reached the cut, and the log is read.
+	// If from is still below the cut, it is at a batch of the base, and the log need not be read.
 	if err != nil || from < cut {
 		return ms, err == nil && from < to, err
 	}

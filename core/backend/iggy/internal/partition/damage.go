@@ -111,22 +111,22 @@ func (l *Logs) findLoss(ctx context.Context, id backend.Partition, use func() er
 	if p = l.find(id); p != nil {
 		p.loss.RecheckBase(ctx)
 	}
-	used := use()
-	refusal, refused := errors.AsType[loss.Refusal](used)
+	useErr := use()
+	refusal, refused := errors.AsType[loss.Refusal](useErr)
 	p = l.find(id)
 	switch {
 	case p != nil && refused:
 		return p, refusal.Finding, nil
-	case p == nil, used != nil && !errors.Is(used, driver.ErrFailedRead):
-		return nil, found, cmp.Or(used, backend.ErrNotLeader)
-	case used == nil:
+	case p == nil, useErr != nil && !errors.Is(useErr, driver.ErrFailedRead):
+		return nil, found, cmp.Or(useErr, backend.ErrNotLeader)
+	case useErr == nil:
 		found, err = p.loss.FindDamagedPages(ctx)
 	}
 	if err == nil && found.Empty() {
 		found, err = p.findHole(ctx)
 	}
 	if found.Empty() {
-		err = cmp.Or(err, used)
+		err = cmp.Or(err, useErr)
 	}
 	return p, found, err
 }

@@ -63,7 +63,7 @@ type Stats struct {
 	// last partition that a sweep has looked at.
 	reachedAt time.Time
 	sweptTo   int
-	swept     bool // the next check must request the topic statistics
+	statsDue  bool // the next check must request the topic statistics
 
 	// mu is held during a check, and guards the rest.
 	mu part.Mutex
@@ -73,9 +73,9 @@ type Stats struct {
 	// listing.
 	described, listed iggcon.Topic
 	generation        uint64 // the driver's generation before the last statistics were requested
-	// reports[i] is what the last statistics said about the partition reported[i].
-	reports  []report
-	reported []*Tracker
+	// reports[i] is what the last statistics said about the partition reportedFor[i].
+	reports     []report
+	reportedFor []*Tracker
 	// settled is true if no partition is waiting for a poll.
 	settled bool
 	// unexplained is true if any report is Unexplained. Every check then requests the topic statistics.
@@ -147,7 +147,7 @@ func (t *Stats) urgent(now time.Time) bool {
 
 // sweep makes the next check request the topic statistics, and doubts the old bounds of the next few partitions.
 func (t *Stats) sweep(now time.Time) {
-	t.swept = true
+	t.statsDue = true
 	partitions := t.partitions()
 	for range min(1+len(partitions)/sweepShare, maxSwept, len(partitions)) {
 		t.sweptTo = (t.sweptTo + 1) % len(partitions)
@@ -167,8 +167,8 @@ func (t *Stats) check(ctx context.Context, listed *iggcon.Topic, began time.Time
 	if len(partitions) == 0 {
 		return false, nil
 	}
-	if listed == nil || t.swept || !t.explains(listed, partitions) {
-		t.swept = false
+	if listed == nil || t.statsDue || !t.explains(listed, partitions) {
+		t.statsDue = false
 		return t.describe(ctx, partitions)
 	}
 	t.listed = *listed
@@ -236,7 +236,7 @@ func (t *Stats) explains(listed *iggcon.Topic, partitions []*Tracker) bool {
 	switch {
 	// The last statistics are no basis: they left a question open, were for other partitions, or may be from before a
 	// restart of the server.
-	case t.unexplained, !slices.Equal(t.reported, partitions), t.generation != t.Generation():
+	case t.unexplained, !slices.Equal(t.reportedFor, partitions), t.generation != t.Generation():
 		return false
 	case *listed == t.listed:
 		return true
@@ -277,7 +277,7 @@ func (t *Stats) describe(ctx context.Context, partitions []*Tracker) (native boo
 	for i, p := range partitions {
 		// A partition without an earlier report is compared with one whose removed is -1, so it counts as changed.
 		r, previous := &reports[i], report{removed: -1}
-		if j, ok := search(t.reported, int64(p.who.Index)); ok && t.reported[j] == p {
+		if j, ok := search(t.reportedFor, int64(p.who.Index)); ok && t.reportedFor[j] == p {
 			previous = t.reports[j]
 		}
 		// A log that is shorter than known may have lost records. In a cluster, the node may only lag, so there the
@@ -290,7 +290,7 @@ func (t *Stats) describe(ctx context.Context, partitions []*Tracker) (native boo
 		native = p.noteChange(previous, *r) || native
 	}
 	t.described, t.listed = details.Topic, details.Topic
-	t.reports, t.reported = reports, partitions
+	t.reports, t.reportedFor = reports, partitions
 	t.generation = generation
 	t.statistics.Store(&details.Partitions)
 	t.reconcile(partitions)

@@ -126,7 +126,7 @@ func (r *read) build(ctx context.Context, response polled, from int64, room int)
 // evict: it is at the tail of the log, behind its reader, or ahead of it. The reader has got the offsets before taken.
 func (r *read) keep(response polled, batches []batchcache.Batch, taken int64) {
 	p := r.p
-	tailed, nearEnd := p.tailed.Load(), p.fitsTail(tailBursts*(r.end-response.next))
+	tailed, nearEnd := p.endReachedPlusOne.Load(), p.fitsTail(tailBursts*(r.end-response.next))
 	for i := range batches {
 		switch b := &batches[i]; {
 		// tailed-1 is the log end offset that a reader has last reached, and 0 means that none has.

@@ -81,9 +81,9 @@ type Deps struct {
 type Reader struct {
 	Deps
 	loads loads
-	// tailed is 1 + the log end offset at which a reader last was, or 0 if no reader has reached the end.
-	tailed  atomic.Int64
-	probing part.Mutex // held while a reader refreshes the bounds
+	// endReachedPlusOne is 1 + the log end offset at which a reader last was, or 0 if no reader has reached the end.
+	endReachedPlusOne atomic.Int64
+	probing           part.Mutex // held while a reader refreshes the bounds
 }
 
 // New returns a partition's reader.
@@ -112,7 +112,7 @@ func (p *Reader) overtaken(v batchcache.View) (bool, error) {
 // DropCachedRecords drops what is cached about the log's content, and wakes its watchers.
 func (p *Reader) DropCachedRecords() {
 	p.Cache.Clear()
-	p.tailed.Store(0)
+	p.endReachedPlusOne.Store(0)
 	p.Hidden.Gaps.Reset()
 	p.Watchers.Wake()
 }
@@ -198,7 +198,7 @@ func (p *Reader) boundsAround(ctx context.Context, offset int64, asked time.Time
 		return b, part.OutOfRange(offset, b)
 	}
 	if err == nil && offset == b.End {
-		p.tailed.Store(offset + 1)
+		p.endReachedPlusOne.Store(offset + 1)
 	}
 	if err == nil && p.fitsTail(b.End-offset) {
 		p.Cache.ExpectReader()

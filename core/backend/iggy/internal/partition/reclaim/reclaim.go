@@ -187,13 +187,13 @@ func (s *Segments) send(ctx context.Context, first message.Position, count uint3
 		}
 		return cmp.Or(s.changePin(ctx, exists, (*logstart.Pin).Withdraw), err)
 	}
-	switch waiting := s.await(ctx, first, count); {
-	case waiting == nil:
+	switch awaitErr := s.await(ctx, first, count); {
+	case awaitErr == nil:
 		return nil
-	case err == nil && errors.Is(waiting, cleaner.ErrBlocked):
-		return cmp.Or(s.changePin(ctx, exists, (*logstart.Pin).Block), waiting)
+	case err == nil && errors.Is(awaitErr, cleaner.ErrBlocked):
+		return cmp.Or(s.changePin(ctx, exists, (*logstart.Pin).Block), awaitErr)
 	default:
-		return cmp.Or(err, waiting) // a request that may not have arrived is not blocked
+		return cmp.Or(err, awaitErr) // a request that may not have arrived is not blocked
 	}
 }
 

@@ -142,7 +142,7 @@ func (l *Log) PollError(err error) error {
 		l.Partition.InvalidateTopic()
 		return fmt.Errorf("%w: %w", gone, err)
 	}
-	// What remains after this check is a rejection by the server that is not known to be temporary.
+	// Only a rejection by the server that is not known to be temporary becomes a RejectedPoll.
 	if driver.Code(err) == 0 || driver.Unreadable(err) || errors.Is(err, backend.ErrUnavailable) {
 		return err
 	}
