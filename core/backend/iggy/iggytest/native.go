@@ -107,11 +107,13 @@ func (n *Native) call(code uint32, body []byte) (reply []byte, err error) {
 			reply, err = n.exchange(code, body)
 		}
 		refusal, refused := errors.AsType[Refusal](err)
+		// A success is final, and so is a refusal of the request itself that any node would repeat.
 		if err == nil || sent && refused && !refusal.needsNewConnection() {
 			return reply, err
 		}
 		n.Close()
 		n.addresses = append(n.addresses[1:], n.addresses[0])
+		// The connection has failed after the request was sent, so the request may have been executed.
 		if sent && !refused {
 			break
 		}

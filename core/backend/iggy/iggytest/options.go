@@ -12,6 +12,8 @@ import (
 // Option changes how a server runs.
 type Option func(*options)
 
+// options holds what the functions of type Option have set. lose and lossy come from Lossy, and clustered is true for
+// the server behind a fake cluster.
 type options struct {
 	env            []string
 	cert, key      string

@@ -29,6 +29,7 @@ func ElectsLeader(t *testing.T, c Cluster, name string) bool {
 	return recovers(t, c, name, func(leaders int, _ error) bool { return leaders == 1 })
 }
 
+// recovers probes the nodes in a subtest until done accepts the result, or startTimeout has passed.
 func recovers(t *testing.T, c Cluster, name string, done func(leaders int, refusals error) bool) (recovered bool) {
 	t.Helper()
 	r, real := c.(roster)

@@ -14,10 +14,9 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/iggytest/wiretest"
 )
 
-// ReleaseRelay makes a single prerelease of server 0.9 behave as the 0.9.0 release is
-// documented to. It offers the topic option "durability" in place of "enforce_fsync", and
-// the first send to a partition after a Kill skips a block of offsets. Storage, reads and
-// crashes remain those of the server behind it.
+// ReleaseRelay makes a single prerelease of server 0.9 behave as the 0.9.0 release is documented to. It offers the
+// topic option "durability" in place of "enforce_fsync", and the first send to a partition after a Kill skips a block
+// of offsets (see release_relay_offsets.go). Storage, reads and crashes remain those of the server behind it.
 type ReleaseRelay struct {
 	CorruptibleServer
 	address string

@@ -75,6 +75,8 @@ func VersionOf(server Addressed) Version { return server.(configured).settings()
 // Addressed is a server of this package: a Server or a *Common.
 type Addressed interface{ Address() string }
 
+// configured is implemented by every server and cluster of this package. settings returns the options that it runs
+// with.
 type configured interface{ settings() options }
 
 // Only skips a test unless DefaultVersion is one of the versions.

@@ -11,6 +11,9 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/iggytest/internal/vsrtest"
 )
 
+// This file imitates the replication of server 0.10. All nodes share one state, and a request sees the part that its
+// node has applied. Package fakecluster runs the nodes, and reports their state through SetNodes.
+
 // anyNode is the node index of a connection to the server's own address, instead of to a node of a cluster. It acts
 // as the leader and as every primary, and never lags.
 const anyNode = -1
@@ -173,6 +176,7 @@ func (g *group) seenBy(nodes []Node, node int) (view, primary int) {
 		g.move(nodes, anyMember)
 	}
 	view = len(g.views) - 1
+	// Go back over the elections that a disconnected node has missed.
 	for node != anyNode && !nodes[node].Connected && view > 0 && g.views[view].After(nodes[node].LeftAt) {
 		view--
 	}

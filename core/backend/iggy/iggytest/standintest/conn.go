@@ -11,6 +11,9 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/iggytest/wiretest"
 )
 
+// This file serves one connection: it reads a request, executes it and responds. fault.go selects the injected fault
+// that affects a request, and strike.go applies it.
+
 const (
 	// maxControlPayload is the largest body of any request other than a send.
 	maxControlPayload = 10 << 20
@@ -29,7 +32,7 @@ type conn struct {
 	conn09
 	conn010
 
-	writing sync.Mutex // guards busy and dismissed
+	stateMu sync.Mutex // guards busy and dismissed
 	busy    bool       // a request is being worked on
 	// dismissed means that a graceful shutdown has sent the client the error "disconnected". The client mistakes that
 	// for the response to its next request, so that request must not be executed.
@@ -58,27 +61,28 @@ func (c *conn) run() {
 		if err != nil {
 			return
 		}
+		// Waiting polls run in goroutines of their own (see v010_waits.go).
 		if c.server.options.Build.is010() && c.divert(r) {
 			continue
 		}
-		if !c.work(true) || !c.answer(r) {
+		if !c.setBusy(true) || !c.answer(r) {
 			return
 		}
-		c.work(false)
+		c.setBusy(false)
 	}
 }
 
-// work records whether a request is in progress. It returns false if the client has been dismissed.
-func (c *conn) work(busy bool) (allowed bool) {
-	c.writing.Lock()
-	defer c.writing.Unlock()
+// setBusy records whether a request is in progress. It returns false if the client has been dismissed.
+func (c *conn) setBusy(busy bool) (allowed bool) {
+	c.stateMu.Lock()
+	defer c.stateMu.Unlock()
 	c.busy = busy
 	return !c.dismissed
 }
 
-func (c *conn) working() bool {
-	c.writing.Lock()
-	defer c.writing.Unlock()
+func (c *conn) isBusy() bool {
+	c.stateMu.Lock()
+	defer c.stateMu.Unlock()
 	return c.busy
 }
 
@@ -121,6 +125,8 @@ func (c *conn) answer(r *request) bool {
 	if !c.server.awake(c.life) {
 		return false
 	}
+	// First come the delays of SetLoginTime and SetWriteTime. Then the request may hit an injected fault. hit is nil
+	// if it does not, and its methods then have no effect.
 	c.server.hashing.await(r)
 	c.server.slowDisk.await(r)
 	hit := c.server.faults.strike(r)
@@ -131,8 +137,11 @@ func (c *conn) answer(r *request) bool {
 	if hit.is(Delayed) {
 		defer hit.delayed.Done()
 	}
+	// From here on, server 0.9 has the request, so a revocation of the session no longer stops it. That must be set
+	// before the fault holds the request back. A request that is InTransit has not arrived, and can still be stopped.
 	c.admitted.Store(!hit.is(InTransit))
 	defer c.admitted.Store(false)
+	// A fault can act at three points: before the execution, after it, and while the response is written.
 	if !hit.before(c) || !c.server.lock(c.life) {
 		return false
 	}

@@ -57,6 +57,7 @@ func (p *partition) write(messages [][]byte, now, segmentSize uint64, full bool)
 	for _, m := range messages {
 		size += uint64(len(m))
 	}
+	// The send fails, but keeps its offsets, and fills the rest of the page (see failedWrites).
 	if full && size > free {
 		p.append(messages, now, randomID)
 		p.last().bytes -= size

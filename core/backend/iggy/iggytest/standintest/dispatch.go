@@ -5,6 +5,9 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/iggytest/wiretest"
 )
 
+// This file maps command codes to their handlers. v09.go and v010.go change that table for later servers. It also
+// finds the stream and the topic of a request, which faults and permissions need.
+
 // handler serves the requests with one command code. The server's mu is held. If the handler leaves reader.failed
 // set, the request is refused with that status, whatever the handler returns.
 type handler struct {

@@ -155,6 +155,7 @@ func (f *faults) strike(r *request) *Injected {
 
 // hit counts a request if it matches the fault, and reports whether the fault affects it.
 func (i *Injected) hit(r *request) bool {
+	// Times counts down, and is 0 once the fault is used up. A Times of -1 stays as it is.
 	if i.released || i.fault.Times == 0 || !i.fault.fits(r) {
 		return false
 	}
@@ -175,6 +176,7 @@ func (i *Injected) hit(r *request) bool {
 	return true
 }
 
+// fits reports whether a request has the fault's code, stream and topic.
 func (f Fault) fits(r *request) bool {
 	if f.Code != 0 && f.Code != r.code && f.Code != r.formerCode() {
 		return false

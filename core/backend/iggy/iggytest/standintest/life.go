@@ -91,16 +91,16 @@ const farewell = 100 * time.Millisecond
 func (l *life) disconnect() {
 	by := time.Now().Add(farewell)
 	for _, c := range l.all() {
-		for c.working() && time.Now().Before(by) {
+		for c.isBusy() && time.Now().Before(by) {
 			time.Sleep(time.Millisecond)
 		}
-		c.writing.Lock()
+		c.stateMu.Lock()
 		_ = c.SetWriteDeadline(time.Now().Add(farewell))
 		if !c.busy {
 			c.dismissed = true
 			_, _ = c.Write(frame(errDisconnected, nil))
 		}
-		c.writing.Unlock()
+		c.stateMu.Unlock()
 	}
 }
 

@@ -2,6 +2,9 @@ package standintest
 
 import "encoding/binary"
 
+// This file holds a partition's log, in the layout of server 0.8. segment.go and disk.go add the effects of torn and
+// failed writes, and v09_messages.go and v010_writes.go what later servers do differently.
+
 // The header of a message has a checksum, an ID, an offset, a timestamp, an origin timestamp, the lengths of the user
 // headers and of the payload, and a reserved field. These are positions in it, and Iggy's limits.
 const (
@@ -106,6 +109,8 @@ func (p *partition) drop(m []byte) {
 
 // expire drops all messages below an offset, as retention does.
 func (p *partition) expire(first uint64) {
+	// Unless resumeAt is 0, the log can have offset gaps. The first message may then lie beyond p.first, so its own
+	// offset is checked too.
 	for len(p.messages) > 0 && p.first < first && (p.resumeAt == 0 || offsetIn(p.messages[0]) < first) {
 		m := p.messages[0]
 		p.drop(m)

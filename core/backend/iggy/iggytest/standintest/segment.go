@@ -33,6 +33,7 @@ func (p *partition) take(messages [][]byte, now uint64, segmentSize uint64) {
 
 // tear adds a message to the log file without an index entry.
 func (p *partition) tear(m []byte) {
+	// The torn message is the first of its segment, so it keeps its offset (see segment.behind).
 	if s := p.last(); s.entries == 0 && !s.behind && !p.shifted {
 		s.behind = true
 		p.next++ // at startup, Iggy assumes that a non-empty file has a message
@@ -88,7 +89,7 @@ func (p *partition) read(from uint64, count uint32) (found [][]byte, torn map[in
 		if p.misplaced(part) {
 			break
 		}
-		if status = p.before(torn, len(found), part); status != 0 {
+		if status = p.collectTorn(torn, len(found), part); status != 0 {
 			return nil, nil, status
 		}
 		if found = append(found, part...); len(found) == int(count) {
@@ -99,9 +100,9 @@ func (p *partition) read(from uint64, count uint32) (found [][]byte, torn map[in
 	return found, torn, 0
 }
 
-// before adds to torn the torn bytes that precede any of the messages. at is the position of the first message
+// collectTorn adds to torn the torn bytes that precede any of the messages. at is the position of the first message
 // in the response. If such bytes make Iggy refuse the poll, it returns that status, and otherwise 0.
-func (p *partition) before(torn map[int][][]byte, at int, messages [][]byte) uint32 {
+func (p *partition) collectTorn(torn map[int][][]byte, at int, messages [][]byte) uint32 {
 	for i, m := range messages {
 		t, ok := p.torn[offsetIn(m)]
 		if t.partial {

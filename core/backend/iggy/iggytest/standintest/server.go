@@ -53,8 +53,8 @@ type Server struct {
 	port     porttest.Reservation
 	handlers map[uint32]handler
 
-	// lives serializes Start, Stop and Kill.
-	lives sync.Mutex
+	// startStop serializes Start, Stop and Kill.
+	startStop sync.Mutex
 
 	// mu guards the next three fields. It also guards the embedded parts, except faults, hashing and slowDisk, so
 	// that each request is atomic. Their exported methods lock it, and the others expect it to be held.
@@ -115,8 +115,8 @@ func (s *Server) Address() string { return s.port.String() }
 // Start makes the server accept connections. After Stop or Kill, it continues with the data that survived. It
 // fails if the server is already running.
 func (s *Server) Start() error {
-	s.lives.Lock()
-	defer s.lives.Unlock()
+	s.startStop.Lock()
+	defer s.startStop.Unlock()
 	if s.current() != nil {
 		return errors.New("standintest: the server runs already")
 	}
@@ -151,8 +151,8 @@ func (s *Server) current() *life {
 // Kill simulates a crash. It closes all connections, drops the requests that have not been executed, and waits
 // for the server's goroutines.
 func (s *Server) Kill() {
-	s.lives.Lock()
-	defer s.lives.Unlock()
+	s.startStop.Lock()
+	defer s.startStop.Unlock()
 	if s.end() == nil {
 		return
 	}
@@ -164,8 +164,8 @@ func (s *Server) Kill() {
 // Stop shuts the server down gracefully, so no data is lost. Server 0.8 first tells its clients that they are
 // disconnected.
 func (s *Server) Stop() {
-	s.lives.Lock()
-	defer s.lives.Unlock()
+	s.startStop.Lock()
+	defer s.startStop.Unlock()
 	s.Resume()
 	if l := s.current(); l != nil && !s.options.Build.is09() {
 		l.disconnect()

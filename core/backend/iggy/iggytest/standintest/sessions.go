@@ -8,6 +8,9 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/iggytest/internal/vsrtest"
 )
 
+// This file holds the sessions of server 0.10. A client "registers" to open one, and "binds" a further connection to
+// it with the session's secret. v09_sessions.go has the simpler sessions of server 0.9.
+
 // session is a session of server 0.10. It outlives its connections, and restarts of the server.
 type session struct {
 	client   [16]byte
@@ -181,6 +184,7 @@ func (s *sessions) bind(c *conn, r *request, body *reader) (*session, *vsrtest.R
 	}
 	known := s.byClient[[16]byte(client)]
 	switch {
+	// The session has ended, or the client has the wrong secret or session number.
 	case !s.live(known), known.secret != secret, epoch != 0 && epoch != known.epoch:
 		return nil, refusal(errUnauthenticated)
 	case !s.cluster.catchUp(c, max(position, known.epoch)):

@@ -29,6 +29,7 @@ func (t *topic) describe(w *writer) {
 	w.u32(t.id)
 	w.u64(t.created.now)
 	w.u32(uint32(len(t.partitions)))
+	// Server 0.10 has these settings only among the options.
 	if t.createdOp == 0 {
 		w.u64(t.expiry)
 		w.u8(t.compression)

@@ -9,6 +9,12 @@ import (
 	"github.com/iggykafka/gateway/internal/util/iolock"
 )
 
+// This file dispatches the requests of server 0.10, and commits its metadata writes. sessions.go checks their
+// sessions, v010_writes.go and v010_polls.go serve partitions, and cluster.go knows what each node leads and has
+// applied. Three fields of a vsrtest.Reply have similar names. Committed only puts an error status into the body
+// instead of the header, so some refusals have it too. Final is the proof that the result is committed. Commit is the
+// position of a final write in its log, and otherwise the position that the node has applied.
+
 // conn010 is the part of a connection that only server 0.10 has.
 type conn010 struct {
 	node int // index in the cluster, or anyNode
@@ -62,7 +68,7 @@ func (r *request) formerCode() uint32 {
 func refusal(status uint32) *vsrtest.Reply { return &vsrtest.Reply{Status: status} }
 func eviction(reason uint8) *vsrtest.Reply { return &vsrtest.Reply{Evicted: reason} }
 
-// respond010 is respond09 for server 0.10.
+// respond010 executes a request of server 0.10 unless a fault prevents it, and returns the bytes to send, if any.
 func (s *Server) respond010(c *conn, r *request, hit *Injected) []byte {
 	reply := &vsrtest.Reply{}
 	switch {
@@ -155,6 +161,7 @@ func (s *Server) writeMetadata(c *conn, r *request) *vsrtest.Reply {
 	if s.permits(c, r) {
 		reply.Status, reply.Body = s.execute(c, r)
 	}
+	// Such an error is not final, and gets no receipt.
 	if checkedBeforeCommit(reply.Status) {
 		return &reply
 	}
@@ -166,6 +173,7 @@ func (s *Server) writeMetadata(c *conn, r *request) *vsrtest.Reply {
 	c.session.receipts.add(r, receipt)
 	s.sessions.endSessionsOfLockedOutUsers()
 	s.changes.notify()
+	// The deletion has taken effect, but only a repetition of the request gets the receipt with its result.
 	if reply.Status == 0 && slices.Contains(deletions, r.code) {
 		return &vsrtest.Reply{Status: errNotCommitted, Committed: true}
 	}

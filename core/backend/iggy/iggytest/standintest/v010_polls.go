@@ -8,6 +8,8 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/iggytest/wiretest"
 )
 
+// This file parses and serves the read requests of server 0.10. v010_waits.go does the waiting beforehand.
+
 // Limits of waiting polls: those of the protocol, then the server's defaults.
 const (
 	pollPrefix                       = 40
@@ -68,6 +70,8 @@ func parsePolls(r *request) *polls {
 	return p
 }
 
+// setLimits checks and stores the limits of a waiting poll. wait and timeout are in µs. With needsMargin, the timeout
+// must exceed the wait by replyMargin.
 func (p *polls) setLimits(wait, timeout uint64, minCount, maxBytes uint32, needsMargin bool) {
 	switch {
 	case wait > maxWait, timeout == 0, timeout > maxTimeout, needsMargin && timeout < wait+replyMargin:
@@ -202,6 +206,7 @@ func (l *logs) poll010(c *conn, r *request, hit *Injected) *vsrtest.Reply {
 // fetch serves a request for several partitions. It leaves out the targets for which the limits leave no room. Only
 // the first message of the response may exceed a byte limit.
 func (l *logs) fetch(c *conn, p *polls, hit *Injected) *vsrtest.Reply {
+	// A missing stream or topic fails the whole request. A missing partition fails only its own section.
 	if _, _, _, status := l.disk.findPartition(c, p.targets[0].stream, p.targets[0].topic, 0); status != 0 && status != errPartitionNotFound {
 		return refusal(status)
 	}
@@ -210,6 +215,8 @@ func (l *logs) fetch(c *conn, p *polls, hit *Injected) *vsrtest.Reply {
 	for _, t := range p.targets {
 		left := p.maxBytes - min(p.maxBytes, uint64(len(records)))
 		result := l.read(c, t, count, min(left, t.maxBytes), len(records) == 0, hit)
+		// Leave the target out if earlier ones have used up the count, or so many bytes that its first message does
+		// not fit.
 		if result.status == 0 && count == 0 || result.status == errFirstMessageTooLarge && left < t.maxBytes {
 			continue
 		}

@@ -7,6 +7,9 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/iggytest/internal/vsrtest"
 )
 
+// This file serves the requests of server 0.10 for topics and their options, and UpdateResource, which changes a
+// topic, a stream or a user. A request's "scope" says which of those three it is about.
+
 // Scopes of options.
 const (
 	scopeTopic  = 1
@@ -37,6 +40,7 @@ func isUpdatable(key string) bool { return key == vsrtest.Expiry || key == vsrte
 // checkOption010 checks the value of a known topic option.
 func (cat *catalog) checkOption010(key string, v vsrtest.Value) uint32 {
 	const maxFactor, maxSaveAfter = 32, 1 << 24
+	// A text must be one of its choices. Any other value must have the length of its default, and two have a range.
 	switch n := v.Number(); {
 	case choices[key] != nil && !slices.Contains(choices[key], v.Bytes),
 		choices[key] == nil && len(v.Bytes) != len(cat.defaultOptions()[key].Bytes),

@@ -12,6 +12,9 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/iggytest/wiretest"
 )
 
+// This file serves the writes to a partition of server 0.10: sends and consumer offsets. It recognizes a repetition in
+// two ways: by the session's receipts, and by the sequence numbers of a batch's producer.
+
 const (
 	// maxWriters is the number of sessions whose receipts a partition keeps.
 	maxWriters = 4096
@@ -160,6 +163,7 @@ func (l *logs) writePartition(c *conn, r *request) *vsrtest.Reply {
 	if earlier := own.lookUp(r); earlier != nil {
 		return earlier
 	}
+	// The session has no receipts in this partition yet, so it needs a place among the partition's writers.
 	if own == nil && !p.admitWriter(l.sessions) {
 		return refusal(errNotAccepted)
 	}
@@ -227,6 +231,8 @@ func (p *partition) writeOffset(code uint32, o offsetRequest) uint32 {
 	return 0
 }
 
+// send010 appends a batch unless its producer repeats it, and returns its first offset. hangs is true if the disk is
+// full, so that the server does not respond.
 func (l *logs) send010(t *topic, p *partition, r *send) (base uint64, status uint32, hangs bool) {
 	b := &storedBatch{count: uint32(len(r.messages)), producer: vsrtest.ProducerOf(r.batch)}
 	if b.producer != nil {

@@ -8,6 +8,9 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/iggytest/wiretest"
 )
 
+// This file dispatches the requests of server 0.9, and checks the protocol version of a login. The other v09_ files
+// serve sessions, topics, messages and deletions of segments.
+
 // Build is the server that a fake imitates.
 type Build int
 
@@ -136,6 +139,7 @@ func (o Options) checkVersion(body *reader) (refusal vsrtest.Reply) {
 	switch {
 	case body.failed != 0:
 		refusal.Evicted = vsrtest.MalformedLogin
+	// The low 10 bits are the patch level.
 	case version>>10 < oldest>>10, version>>10 > newest>>10, o.Build.is010() && (version < oldest || version > newest):
 		refusal = vsrtest.Reply{Evicted: vsrtest.IncompatibleProtocol, MinProtocol: oldest, MaxProtocol: newest}
 	}

@@ -9,6 +9,9 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/iggytest/wiretest"
 )
 
+// This file serves the sends and polls of server 0.9, and decides which messages survive a kill. Server 0.10 shares
+// that storage.
+
 // reservedOffsets is the size of the blocks in which the 0.9.0 release reserves offsets.
 const reservedOffsets = 1 << 16
 
@@ -88,6 +91,8 @@ func (l *logs) appendBatch(t *topic, p *partition, messages [][]byte) (base uint
 	if free, _ := l.disk.space(); size > free {
 		l.disk.full = true
 	}
+	// On a full disk, the batch has to fit into the unused bytes of the segment's last page. If it does not, the
+	// prerelease leaves a part of the batch in those bytes, if there are any.
 	if l.disk.full && size > -p.last().bytes%pageSize {
 		if l.options.Build == Build09Prerelease && !p.hasRemains && p.last().bytes%pageSize != 0 {
 			p.unreadableFrom, p.hasRemains = p.next, true
@@ -100,6 +105,7 @@ func (l *logs) appendBatch(t *topic, p *partition, messages [][]byte) (base uint
 	base, bytesBefore := p.next, p.last().bytes
 	p.append(messages, l.disk.appendTime(p), func() (id [16]byte) { return id })
 	p.last().bytes = bytesBefore + size
+	// A single server reserves offsets ahead of its log, and continues after them if it is killed.
 	if l.options.Build >= Build09Release && !l.options.Clustered && p.next > p.reserved {
 		p.reserved = p.next + reservedOffsets
 	}

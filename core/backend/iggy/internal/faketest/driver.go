@@ -31,6 +31,7 @@ type lifecycle interface {
 	Close()
 }
 
+// wrapped makes a driver.Driver of a client. Storage translates the requests for messages and topics.
 type wrapped struct {
 	clientdriver.Storage
 	lifecycle

@@ -52,7 +52,8 @@ func (f *Fixture) Restart() {
 	f.store = f.open()
 }
 
-// Dial returns a driver with a new Wire to the server.
+// Dial returns a driver with a new client of the server. It keeps that client in Wire, so that a test can replace its
+// halves.
 func (f *Fixture) Dial() driver.Driver {
 	f.Wire = &Client{Writer: f.Server, Admin: f.Server}
 	return Driver(f.Wire)

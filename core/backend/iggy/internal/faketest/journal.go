@@ -71,6 +71,7 @@ func (l *Journal) Amend(_ context.Context, decide func() []journal.Change) error
 	return nil
 }
 
+// takeTurn calls the Overtaker, if there is one, and then locks Turn. The caller unlocks it.
 func (l *Journal) takeTurn() {
 	if overtake := l.Overtaker.Swap(nil); overtake != nil {
 		(*overtake)()

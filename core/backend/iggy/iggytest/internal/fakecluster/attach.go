@@ -6,6 +6,10 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/iggytest/standintest"
 )
 
+// With server 0.10, a node is no proxy. It hands its connections to the fake server, which imitates replication itself
+// (see standintest/cluster.go). This file tells that server the state of the nodes, and lets a paused node block its
+// connections.
+
 // Attach makes the nodes those of a fake of server 0.10. Call it before they start.
 func (c *Cluster) Attach(server *standintest.Server) {
 	c.attached = server
@@ -21,6 +25,7 @@ func (c *Cluster) states() []standintest.Node {
 	for i, n := range c.nodes {
 		states[i] = standintest.Node{
 			Address: n.Address(), Connected: n.connected(), LeftAt: n.leftAt, Replaceable: n.replaceable(), Horizon: n.horizon(),
+			// A disconnected node still believes that it has the role which it had when it left.
 			Leads: n == c.leader && n.connected() || n.wasLeader && !n.connected(),
 		}
 	}

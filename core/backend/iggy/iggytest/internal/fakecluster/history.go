@@ -10,6 +10,10 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/iggytest/wiretest"
 )
 
+// The server behind the nodes has only the latest state, but a node that lags has to show an earlier one. This file
+// therefore records when each change was committed, and by which node. A node has applied its own commits, and those
+// of other nodes up to its "horizon" (see Node.horizon). A "revision" is the number of a metadata write.
+
 // partition identifies a partition by the names in requests.
 type partition struct {
 	stream, topic string

@@ -57,12 +57,15 @@ func (n *Node) change(apply func()) {
 	if n.connected() {
 		n.leftAt, n.wasLeader, n.wasPrimary = time.Now(), c.leader == n, c.primary == n
 	}
+	// A node that is connected after the change applies deletions with the offsets that it had before (see
+	// deletions.go).
 	horizon := n.partitionHorizon()
 	apply()
 	if n.connected() {
 		n.applyDeletions(horizon)
 	}
 	for _, other := range c.nodes {
+		// A node loses its uncommitted messages when it is killed, or when it is part of a quorum again.
 		if other.listener == nil || other.connected() && c.hasQuorum() {
 			clear(other.uncommitted)
 		}

@@ -10,6 +10,11 @@ import (
 	"github.com/iggykafka/gateway/internal/util/network"
 )
 
+// This file is a node's proxy for one client. It forwards requests to the server behind the nodes ("storage"), which
+// always has the latest state. To imitate replication, it records each write in the cluster's history (history.go),
+// and removes from the response to a read whatever this node has not applied yet. wire.go rewrites the bodies, and
+// deletions.go and uncommitted.go add two faults of real nodes.
+
 // The server's statuses.
 const (
 	resourceNotFound = 20
@@ -119,6 +124,8 @@ func (s *session) admit(holder *Node, heldBefore bool) (refusal *vsrtest.Reply, 
 	return nil, true
 }
 
+// writeMetadata forwards a metadata write if this node is the leader. Each such write gets the next "revision", even
+// if it fails. The node that commits a revision shows it at once, and the others only after their lag.
 func (s *session) writeMetadata(r vsrtest.Request) *vsrtest.Reply {
 	n, h := s.node, &s.node.cluster.history
 	if refusal, ok := s.admit(n.cluster.leader, n.wasLeader); !ok {
@@ -140,6 +147,7 @@ func (s *session) writeMetadata(r vsrtest.Request) *vsrtest.Reply {
 	return reply
 }
 
+// writePartition forwards a send or a change of a consumer offset, if this node is the primary.
 func (s *session) writePartition(r vsrtest.Request) *vsrtest.Reply {
 	n, c, p := s.node, s.node.cluster, target(r)
 	if !c.history.hasTopic(n, p) && n != c.primary {
@@ -158,6 +166,7 @@ func (s *session) writePartition(r vsrtest.Request) *vsrtest.Reply {
 		}
 	}
 	if refusal, ok := s.admit(c.primary, n.wasPrimary); !ok {
+		// The node has accepted the send without a quorum, and may serve its first message (see uncommitted).
 		if refusal == nil && r.Code == wiretest.SendMessages {
 			n.uncommitted.add(r)
 		}
@@ -174,6 +183,7 @@ func (s *session) writePartition(r vsrtest.Request) *vsrtest.Reply {
 		}
 		return reply
 	}
+	// DelaySend is waiting for this send. It takes over the connection to the server, to forward the send later.
 	if d := c.delayed; d != nil && d.topic == p.topic {
 		c.delayed, d.request, d.storage, s.storage = nil, r, s.storage, nil
 		s.close()
@@ -195,6 +205,7 @@ func (c *Cluster) recordSend(r vsrtest.Request, reply *vsrtest.Reply) {
 	}
 }
 
+// read forwards a request that changes nothing, and cuts the response down to what this node has applied.
 func (s *session) read(r vsrtest.Request) *vsrtest.Reply {
 	n, c := s.node, s.node.cluster
 	if r.Code == wiretest.PollMessages {
@@ -284,6 +295,8 @@ func (c *Cluster) DelaySend(topic string) (taken <-chan struct{}, commit func())
 			return
 		}
 		c.recordSend(d.request, &reply)
+		// After a failover, a real cluster can deliver a response to the wrong connection. To test that clients ignore
+		// such a response, every client of the primary gets this one.
 		for s := range c.primary.sessions {
 			c.running.Go(func() { _, _ = s.client.Write(reply.Bytes(d.request)) })
 		}

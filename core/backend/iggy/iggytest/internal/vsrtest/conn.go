@@ -53,6 +53,7 @@ func (c *Conn) Next(code uint32, body []byte) Request {
 	return c.Last
 }
 
+// stamp returns a new Request.Stamp, or zeros for a request that needs none.
 func (c *Conn) stamp(code uint32) (stamp [16]byte) {
 	if c.is010() && isMetadataWrite(code) {
 		_, _ = rand.Read(stamp[:])

@@ -229,12 +229,13 @@ func ReadRequest(from io.Reader) (Request, error) {
 type Reply struct {
 	// Status is the error code, whether the header or the body carries it.
 	Status uint32
-	// Committed is true if the status is in the body, as the result of a committed request.
+	// Committed is true if the status is in the body, as the result of a committed request. It only selects where an
+	// error is encoded, and proves nothing to a client.
 	Committed bool
 	// Body excludes the list of errors.
 	Body []byte
 
-	// Final is the marker of protocol 0.12 for a committed result.
+	// Final sets the flag in the header by which protocol 0.12 proves that a result is committed, and will not change.
 	Final bool
 	// Commit is a position in a log: that of a committed write, or else how far the node has applied the metadata log.
 	Commit uint64
