@@ -11,6 +11,9 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/v08"
 )
 
+// This file implements the interfaces of client.go by calling the driver for Iggy 0.8, package internal/driver/v08. It
+// only converts types and errors.
+
 // Options are what a client needs besides its configuration. All are optional.
 type Options struct {
 	// Log gets one line whenever the server becomes reachable or unreachable; nil drops them.

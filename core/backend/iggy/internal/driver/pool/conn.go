@@ -210,6 +210,7 @@ func (c *Conn) read() error {
 	in := bufio.NewReaderSize(c.socket, readBuffer)
 	raw := make([]byte, c.protocol.HeaderSize())
 	for {
+		// A server that expects TLS may respond to plaintext with an alert, which is shorter than a header.
 		if n, err := io.ReadFull(in, raw); transport.IsAlert(raw[:n]) && err != nil {
 			return transport.ErrServerTLS
 		} else if err != nil {
@@ -222,6 +223,7 @@ func (c *Conn) read() error {
 		if header.BodySize > c.maxReply {
 			return fmt.Errorf("%w: %d bytes", driver.ErrReplyTooLarge, header.BodySize)
 		}
+		// The response belongs to the ping that is ahead, to the awaited request, or to no request at all.
 		if ping := c.ahead.Load(); ping != nil && ping.number == header.Number {
 			if header.Status != 0 || header.BodySize != 0 {
 				return fmt.Errorf("the Iggy server responded to a ping with status %d and %d bytes", header.Status, header.BodySize)

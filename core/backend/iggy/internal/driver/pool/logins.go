@@ -71,6 +71,7 @@ func (l *logins) rest(w *worker) time.Duration {
 	switch usual := l.usual(); {
 	case usual <= slowLogin && !w.spare:
 		return 0
+	// The pool is not up until every lane has its first connection, so that one rests only briefly.
 	case w.first:
 		return time.Until(l.ended.Add(min(usual, maxFirstRest)))
 	default:

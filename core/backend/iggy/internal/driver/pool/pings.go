@@ -23,6 +23,8 @@ func newPings(required bool) *pings {
 // sent schedules the next ping. began is the start of the ping that has just been sent.
 func (p *pings) sent(began time.Time) {
 	took := time.Since(began)
+	// The next ping is due pingInterval after this one began, plus a random part of slack. After a ping that took 0.5
+	// s, that is 2 to 3 s after its start.
 	slack := min(2*took, pingInterval)
 	p.latest = began.Add(pingInterval + slack)
 	p.Reset(pingInterval - took + rand.N(slack+1)) // #nosec G404 -- jitter

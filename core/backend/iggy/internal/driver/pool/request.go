@@ -8,6 +8,9 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
 )
 
+// This file is the caller's side of a request: it waits for a free connection, and hands the request to that
+// connection's worker. worker.go executes the request, and timeouts.go limits its duration.
+
 // attempts is how often Do tries a request whose connection closes before anything is sent.
 const attempts = 3
 
@@ -100,6 +103,8 @@ func (p *Pool) Do(ctx context.Context, r Request) (Response, error) {
 	}
 }
 
+// try is one attempt of Do. Once a worker has taken a write, try ignores ctx, because the caller has to learn whether
+// the write may have had an effect.
 func (p *Pool) try(ctx context.Context, c *call) error {
 	if err := p.enqueue(ctx, c); err != nil {
 		return err

@@ -162,6 +162,7 @@ func (s *state) failed(err error) {
 			if s.wasUp && !repeated { // at startup, WaitUp returns the error
 				s.log.Error("the Iggy server refuses the connection", zap.Error(err))
 			}
+		// This is the first failure to be logged at startup.
 		case !s.wasUp && s.downSince.IsZero():
 			s.downSince, s.lastLog = time.Now(), time.Now()
 			s.log.Info("waiting for the Iggy server", zap.Error(err))
@@ -172,6 +173,7 @@ func (s *state) failed(err error) {
 	})
 }
 
+// responded records a response on any connection, which shows that the server is not silent.
 func (s *state) responded(at time.Duration) {
 	s.lastResponse.Store(int64(at))
 	if s.silent.Load() {

@@ -75,6 +75,7 @@ func (t *timeouts) left(start time.Duration, silent bool) time.Duration {
 	for _, until := range t.working {
 		from = max(from, until)
 	}
+	// A login postpones the start of the timeout to its own end, which is now while it still runs.
 	if !silent {
 		loginEnd := t.loginEnd
 		if t.logins > 0 {
@@ -118,6 +119,7 @@ func (w *watchdog) disarm() {
 	w.timer.Stop()
 }
 
+// check closes the connection if its request has timed out, and otherwise schedules the next check.
 func (w *watchdog) check() {
 	start := w.start.Load()
 	if start == idle {

@@ -105,6 +105,7 @@ func (w *worker) awaitPermit(ctx context.Context) bool {
 	p := w.pool
 	for ctx.Err() == nil {
 		s, rest := p.state.current(), p.logins.rest(w)
+		// permit is set to nil while this worker may not log in, which disables its case in the select.
 		permit, rested := p.loginPermit, (<-chan time.Time)(nil)
 		switch {
 		case w.lane == Priority:
@@ -135,6 +136,8 @@ func (w *worker) backOff(ctx context.Context, failure error) {
 		delay = max(delay, min(firstRefusedBackoff*time.Duration(w.failures), refusedBackoff))
 	}
 	timeout := time.After(delay/2 + rand.N(delay/2+1)) // #nosec G404 -- jitter
+	// failure is nil if a connection was lost, and the whole delay then applies. Otherwise the wait ends when
+	// s.failure becomes nil, which happens when any worker connects.
 	for s := w.pool.state.current(); failure == nil || s.failure != nil; s = w.pool.state.current() {
 		select {
 		case <-s.replaced:
@@ -253,6 +256,7 @@ func (w *worker) execute(c *Conn, timer *watchdog, r *Request) (Response, error)
 		return response, nil
 	case verdict == Dropped:
 		w.session = nil
+	// The write may have been executed. Its session goes to the caller, which may need it to settle the write.
 	case r.Write && !errors.Is(err, ErrNotSent):
 		w.pool.opts.Metrics.lost.Inc()
 		lost := &LostError{Peer: c.peer, Cause: err, Session: w.session, request: e}
@@ -319,6 +323,7 @@ func (w *worker) observe(name Name, start time.Duration, err error) {
 	}
 }
 
+// judge returns the protocol's verdict on a response, or Undecided if Request.Decode rejects its body.
 func (w *worker) judge(r *Request, response Response) (Verdict, error) {
 	if r.Decode != nil && response.Status == 0 {
 		if err := r.Decode(response.Body); err != nil {

@@ -128,6 +128,7 @@ func (f *frames) request(head []byte) (need int, line string, skip int64) {
 		return len(head), "> not a request", rest
 	}
 	f.last = c
+	// The login that only asks for the version is the one request whose body holds nothing private.
 	probe := c.Operation == frame.Register && size == probeSize
 	f.private = f.private || size > 0 && !probe
 	return len(head), fmt.Sprintf("> operation=%d code=%d number=%d incarnation=%d metadata_op=%d body=%s",

@@ -40,6 +40,8 @@ func (w tornWrites) Salvage(ctx context.Context, t driver.Topic, partition uint3
 		micros = polled.Messages[0].Header.Timestamp + 1
 	}
 	polled, err := w.Poll(ctx, t, partition, iggcon.TimestampPollingStrategy(micros), 1)
+	// The leftovers can make the response unreadable, too large or malformed. The message is then not found, which is
+	// no error.
 	if err != nil && !driver.UnreadableOrTooLarge(err) && !errors.Is(err, driver.ErrBadReply) {
 		return m, false, err
 	}

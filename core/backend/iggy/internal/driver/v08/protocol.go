@@ -50,6 +50,7 @@ func (protocol) Judge(r *pool.Request, response pool.Response) (pool.Verdict, er
 		return pool.Dropped, fmt.Errorf("%w: %w", driver.ErrSessionDropped, err)
 	case outOfStep(code):
 		return pool.AnsweredLast, err
+	// The code is neither a rejection of the send nor a known disk error, so the messages may have been stored.
 	case r.Name == pool.NameSend && !rejectsSend(code) && WriteFailure(err) == driver.NoWriteFailure:
 		return pool.Undecided, err
 	}

@@ -92,6 +92,8 @@ func (d *Driver) do(ctx context.Context, r pool.Request) (pool.Response, error) 
 	if r.Name == pool.NameSend {
 		failure = WriteFailure(err)
 	}
+	// Only a lost write and a send that the server could not save are unanswered. Any other error is returned as it
+	// is.
 	if lost, ok := errors.AsType[*pool.LostError](err); ok {
 		d.log.Debug("the outcome of a request to the Iggy server is unknown", zap.String("connection", lost.Peer), zap.Error(err))
 	} else if failure == driver.NoWriteFailure {

@@ -13,6 +13,9 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/vsr/codec"
 )
 
+// This file authenticates connections: the pool's own (pooledSession), and the temporary ones that check a user's
+// password (passwordSession).
+
 // session has the common methods of a pool.Session. Server 0.8 knows only connections.
 type session struct{}
 

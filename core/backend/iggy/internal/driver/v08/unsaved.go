@@ -28,6 +28,7 @@ func (t Tail) Unsaved(known driver.FailedSend) (from uint64, unsaved bool, err e
 	// A poll past the end returns only the offset of the last message.
 	polled, err := t.poll(iggcon.OffsetPollingStrategy(math.MaxUint64), 1)
 	end := polled.Current + 1
+	// A log that ends before known.End cannot hold the failed send. Without a known send, End is 0.
 	if err != nil || end < known.End {
 		return 0, false, err
 	}
@@ -44,6 +45,7 @@ func (t Tail) Unsaved(known driver.FailedSend) (from uint64, unsaved bool, err e
 	if n := len(polled.Messages); n > 0 {
 		from = min(from, polled.Messages[n-1].Header.Offset)
 	}
+	// If the log ends with the send that is known to have failed, no further test is needed.
 	if known != (driver.FailedSend{}) && last.Id == known.Last {
 		return from, true, nil
 	}

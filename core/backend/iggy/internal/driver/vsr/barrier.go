@@ -52,6 +52,8 @@ func (d *Driver) pollReplicated(ctx context.Context, p partition, from iggcon.Po
 			// The polled node may not have applied the messages that the statistics count.
 		case err != nil:
 			return driver.Polled{}, err
+		// The log is not empty, so the response shows where it ends. The node is stale if that is before the known
+		// end.
 		case len(polled.Messages) > 0 || polled.Current > 0:
 			if polled.Current+1 >= known {
 				log.raise(polled.Current + 1)
@@ -72,6 +74,7 @@ func (d *Driver) pollReplicated(ctx context.Context, p partition, from iggcon.Po
 	}
 }
 
+// isMissingPartition reports whether a node lacks the partition, its topic or its stream.
 func isMissingPartition(err error) bool {
 	return driver.IsMissing(err) || driver.Code(err) == ierror.PartitionNotFoundCode
 }
@@ -118,7 +121,8 @@ func (d *Driver) sync(ctx context.Context, p partition) error {
 	}
 }
 
-// committedEnd offers the barrier to each node once, and returns the log end offset.
+// committedEnd offers the barrier to each node once, and returns the log end offset at the node that commits it. If no
+// node does, and one has rejected the offset as invalid, the log may be empty, which confirmNoMessages checks.
 func (d server09) committedEnd(ctx context.Context, p partition, log *replicatedLog) (uint64, error) {
 	store := d.barrierRequest(p, codec.StoreConsumerOffset(barrierConsumer, p.topic.Stream, p.topic.Name, p.id, 0))
 	looksEmpty := false
@@ -166,6 +170,7 @@ func (d server09) removeBarrier(ctx context.Context, n *cluster.Node, p partitio
 		return nil
 	}
 	request := d.barrierRequest(p, codec.DeleteConsumerOffset(barrierConsumer, p.topic.Stream, p.topic.Name, p.id))
+	// A rejection, which has a code, is a result. Any other error means that the offset may still be stored.
 	if _, err := d.attempt(context.WithoutCancel(ctx), n, p, request); err != nil && driver.Code(err) == 0 {
 		return driver.Unavailable(errNoCommitter)
 	}
@@ -220,6 +225,7 @@ func (d server09) confirmNoMessages(ctx context.Context, p partition, log *repli
 			absent = append(absent, n)
 		case err != nil && !driver.IsMissing(err):
 			return err
+		// This node has seen a message, so the log is not empty after all, and the caller repeats the barrier.
 		case size != logSize{}:
 			return driver.Unavailable(errNoCommitter)
 		}

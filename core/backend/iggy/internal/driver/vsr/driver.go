@@ -30,18 +30,18 @@ type Driver struct {
 	metrics        *pool.Metrics
 
 	nodes      *cluster.Cluster
-	leader     cluster.Route // of the metadata
-	logs       replicatedLogs
-	routes     routes
-	lists      topicLists
-	staging    staging
-	prober     prober
+	leader     cluster.Route  // of the metadata
+	logs       replicatedLogs // each partition's known end; see replicas.go
+	routes     routes         // each partition's primary on server 0.10; see routes.go
+	lists      topicLists     // the lists of topics that the leader has confirmed; see leader.go
+	staging    staging        // for creations under a temporary name; see leftovers.go
+	prober     prober         // waits for new partitions; see probes.go
 	generation atomic.Uint64
 	emptyLogs  emptyLogs
-	checks     sessionBudget // limits password checks
-	settler    pool.Settler
-	revoker    *revoker // idle with server 0.10
-	stalls     *stallReporter
+	checks     sessionBudget  // limits password checks
+	settler    pool.Settler   // waits for the connection of an unanswered write to end
+	revoker    *revoker       // ends such a write's session; idle with server 0.10
+	stalls     *stallReporter // logs the partitions that stop committing
 	// storeFailures limits the log lines about failed sends.
 	storeFailures rate.Sometimes
 	// surprises limits the log lines about responses that the driver cannot interpret.

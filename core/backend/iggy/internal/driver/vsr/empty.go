@@ -34,6 +34,7 @@ func (s logSize) explains(from iggcon.PollingStrategy, count uint32, current uin
 	if current < s.current {
 		return false
 	}
+	// No message is due if the poll asked for none, if it may have begun after the last one, or if the log holds none.
 	return count == 0 || !covers(from, current) || s.messages == 0 && s.current == current
 }
 
@@ -50,6 +51,7 @@ func (d *Driver) confirmEmpty(ctx context.Context, p partition, from iggcon.Poll
 	if err != nil {
 		return driver.Polled{}, err
 	}
+	// The node that gave the statistics may not store this partition (see statistics.go), but its primary does.
 	if d.onSomeNodes(topic) {
 		stats, err := server010{d}.statisticsAtPrimary(ctx, p)
 		if err != nil {
@@ -69,6 +71,7 @@ func (d *Driver) confirmEmpty(ctx context.Context, p partition, from iggcon.Poll
 	return driver.Polled{}, driver.FailedRead(p.topic, p.id)
 }
 
+// describePartition returns the statistics of a partition's topic, and the size of the partition's log.
 func (d *Driver) describePartition(ctx context.Context, p partition) (codec.Topic, logSize, error) {
 	topic, err := d.describe(ctx, p.topic)
 	if err != nil {

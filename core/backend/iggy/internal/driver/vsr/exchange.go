@@ -19,6 +19,10 @@ import (
 	"github.com/iggykafka/gateway/internal/util/backoff"
 )
 
+// This file sends a request to the node that can serve it, and translates the response into the errors of package
+// driver. The main question is whether a failed write may have had an effect: if so, it is unanswered (see settle.go),
+// and must not go to another node. With server 0.10, routes.go chooses the node for a partition's requests.
+
 // partition names a partition. The zero value stands for the server's metadata, which has
 // its own consensus group.
 type partition struct {
@@ -46,14 +50,14 @@ func (d *Driver) exchange(ctx context.Context, target partition, r node.Request)
 	if target != metadata {
 		return d.version.exchangeWith(ctx, target, r)
 	}
-	payload, _, err := d.route(ctx, target, r)
+	payload, _, err := d.offerToNodes(ctx, target, r)
 	return payload, err
 }
 
-// route is exchange, and also returns the node that responded. It offers the request to each
-// node in turn. While some node refuses it, as all do during an election, route starts over
+// offerToNodes is exchange, and also returns the node that responded. It offers the request to each
+// node in turn. While some node refuses it, as all do during an election, offerToNodes starts over
 // for up to the request timeout. It never repeats a write that may have had an effect.
-func (d *Driver) route(ctx context.Context, target partition, r node.Request) ([]byte, *cluster.Node, error) {
+func (d *Driver) offerToNodes(ctx context.Context, target partition, r node.Request) ([]byte, *cluster.Node, error) {
 	route, writes := &d.leader, r.Command.Operation != frame.Read
 	if target != metadata && d.nodes.Replicated() {
 		route = &d.logs.get(target).route
@@ -63,6 +67,8 @@ func (d *Driver) route(ctx context.Context, target partition, r node.Request) ([
 			// A primary without a quorum would accept the write and never answer.
 			return nil, nil, driver.Unavailable(errNoQuorum)
 		}
+		// These are the last errors of the nodes that refused the request for now, that lack the partition, and that
+		// were unreachable. Only a refusal causes another round.
 		var refusal, missing, failure error
 		for n := range d.nodes.Candidates(route) {
 			payload, err := d.attempt(ctx, n, target, r)
@@ -133,6 +139,7 @@ func (d *Driver) interpret(target partition, r node.Request, response node.Respo
 		return nil, driver.Unavailable(errors.New(err.Error()))
 	case code == 0: // the response is malformed
 		return nil, d.unanswered(target, d.unexpected(err.Error()))
+	// In this case and the next two, the request may have had an effect.
 	case code == codec.ShardSilent:
 		return nil, d.unanswered(target, errors.New(err.Error()))
 	case code == codec.NotCommitted, !reads && (code == codec.AlreadyApplied || code == codec.TooOld):
@@ -158,6 +165,9 @@ func doubtOf(r node.Request, response node.Response, result error) string {
 		if relied && !proven {
 			return "a write lacks the proof of its commit"
 		}
+		// Three errors leave open whether the write had an effect: the end of its session, HistoryChanged for anything
+		// but a deletion of segments, and an unknown code without the proof of a commit for a metadata write. Other
+		// errors, and the results of metadata writes, need no check of the incarnation.
 		switch code := driver.Code(result); {
 		case code == ierror.UnauthenticatedCode, code == codec.HistoryChanged && r.Name != node.NameDeleteSegments,
 			code != 0 && !codec.Known(code) && !proven && r.ChangesMetadata():

@@ -26,7 +26,7 @@ const barrierToken = "kafka-gateway-barrier" // #nosec G101 -- a name, not a sec
 // confirmLeader returns a node that has applied all metadata changes from before the call. It asks to delete a token
 // that does not exist. Only the leader accepts that request, and it reports "not found" only after committing it.
 func (d *Driver) confirmLeader(ctx context.Context) (*cluster.Node, error) {
-	_, leader, err := d.route(ctx, metadata, node.Request{Request: codec.DeleteToken(barrierToken), Lane: pool.Admin, Name: node.NameBarrier})
+	_, leader, err := d.offerToNodes(ctx, metadata, node.Request{Request: codec.DeleteToken(barrierToken), Lane: pool.Admin, Name: node.NameBarrier})
 	if u := driver.AsUnanswered(err); u != nil {
 		return nil, driver.Unavailable(u.Cause)
 	}

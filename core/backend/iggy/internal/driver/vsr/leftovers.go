@@ -104,6 +104,7 @@ func (e unsupportedError) Error() string {
 // caller need not settle it.
 func stepError(step string, err error) error {
 	switch u := driver.AsUnanswered(err); {
+	// A rejection counts as unexpected too, unless it says that the staged topic is missing, as after a sweep.
 	case errors.Is(err, errUnexpected), u == nil && driver.Code(err) != 0 && !isMissingPartition(err):
 		return unsupportedError{step, err}
 	case u != nil:
@@ -166,6 +167,7 @@ func (d *Driver) stage(ctx context.Context, c creation) (err error) {
 	}
 	first, began := min(c.partitions, partitionsPerRequest), time.Now()
 	if err := d.change(ctx, pool.NameCreateTopic, codec.CreateTopic(t.Stream, staged.Name, first, c.options), first); err != nil {
+		// The request has certainly failed, and not because of the temporary name.
 		if driver.AsUnanswered(err) == nil && !mayRejectName(driver.Code(err)) {
 			return err
 		}
@@ -266,6 +268,8 @@ func (d *Driver) renewPartitions(ctx context.Context, t driver.Topic, c creation
 		if err == nil {
 			err = d.awaitBuilt(ctx, t, count)
 		}
+		// The server cannot have restarted if no connection was opened meanwhile. Otherwise RunsSince has to show
+		// that.
 		if err != nil || generation == d.Generation() || server.RunsSince(ctx, generation) {
 			return generation, err
 		}

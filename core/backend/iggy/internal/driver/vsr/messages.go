@@ -45,6 +45,7 @@ func (d *Driver) Send(ctx context.Context, t driver.Topic, id uint32, runs ...*d
 
 	p := partition{t, id}
 	var log *replicatedLog
+	// On a cluster, the confirmation of a send updates the log's known end, by which barrier.go detects stale polls.
 	var before uint64
 	if d.nodes.Replicated() {
 		log = d.logs.get(p)
@@ -104,6 +105,8 @@ func (d *Driver) pollChecked(ctx context.Context, p partition, from iggcon.Polli
 		return driver.Polled{}, driver.FailedRead(p.topic, p.id)
 	case err != nil:
 		return driver.Polled{}, err
+	// An empty response may hide a failed read if it shows a log that never had a message, or if the poll asked for a
+	// message that the log seems to have.
 	case len(polled.Messages) == 0 && (polled.Current == 0 || count > 0 && covers(from, polled.Current)):
 		return d.confirmEmpty(ctx, p, from, count, polled)
 	}

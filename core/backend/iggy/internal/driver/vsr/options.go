@@ -12,6 +12,9 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/vsr/codec"
 )
 
+// This file translates between the gateway's topic settings and the server's topic options: the size of segments, the
+// retention and the durability.
+
 // The server's limits for the size of a segment, in bytes. The maximum is its default.
 const (
 	minSegmentSize  = 1 << 20
@@ -34,6 +37,7 @@ func (d *Driver) needsPersisted(release bool) bool {
 // between the 0.9.0 release and its prereleases.
 func createOptions(s driver.TopicSettings, supported []string, needsPersisted bool) (codec.Options, error) {
 	limit := cmp.Or(s.MaxSize, driver.Unlimited)
+	// For example, a limit of 1 GiB for 8 partitions gives each partition 128 MiB, and so segments of 32 MiB.
 	chosen := min(limit/uint64(max(s.Partitions, 1))/segmentsPerLimit, cmp.Or(s.MaxSegmentSize, maxSegmentSize))
 	segmentSize := cmp.Or(s.SegmentSize, chosen)
 	segmentSize = min(max(segmentSize, minSegmentSize), maxSegmentSize) / segmentSizeUnit * segmentSizeUnit

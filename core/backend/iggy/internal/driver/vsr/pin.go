@@ -11,6 +11,9 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/logstart"
 )
 
+// The server deletes no segment that has a message after a stored consumer offset. The gateway uses that to limit its
+// own deletions: it stores an offset, the "pin", before it asks to delete segments (see driver.Segments).
+
 // pinConsumer is the Iggy consumer whose offset limits deletions of segments.
 const pinConsumer = "kafka-gateway-pin"
 
@@ -84,6 +87,7 @@ func (d server010) Pins(ctx context.Context, t driver.Topic, id uint32, end uint
 		r := logstart.Replica{Node: n.Address(), Stored: stored, Offset: offset}
 		if n.Reachable() {
 			size, err := d.sizeAt(ctx, n, partition{t, id})
+			// The statistics are zero at a node that lacks the partition.
 			r.Known = err == nil && size != logSize{} && size.current+1 >= end
 		}
 		replicas = append(replicas, r)

@@ -52,6 +52,8 @@ func (p prober) each(ctx context.Context, first, end uint32, probe func(ctx cont
 			return err
 		}
 		round, ctx := errgroup.WithContext(ctx)
+		// A few partitions use only permanent connections. More get one connection for every probesPerLogin
+		// partitions.
 		round.SetLimit(min(p.limit, max(pool.Permanent-1, int(end-first)/probesPerLogin)))
 		for id := from; id < last; id++ {
 			round.Go(func() error { return limited(ctx, id) })

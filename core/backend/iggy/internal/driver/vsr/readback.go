@@ -19,6 +19,8 @@ import (
 // readBack checks a send that the server has confirmed at an offset.
 func (d *Driver) readBack(ctx context.Context, p partition, offset uint64) error {
 	readable, generation := &d.logs.get(p).readable, d.Generation()
+	// No check is needed if the server cannot have restarted since the last one: either no connection has been opened
+	// since then, or a single server is known to have kept running.
 	if since := readable.Load(); since == generation || !d.nodes.Replicated() && d.nodes.Nodes()[0].SameServerSince(since) {
 		return nil
 	}

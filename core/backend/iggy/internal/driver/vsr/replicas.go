@@ -9,6 +9,9 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/vsr/cluster"
 )
 
+// This file holds the driver's state for each partition in use. Above all, that is the "known end": the log end offset
+// that a cluster has shown or confirmed. barrier.go uses it to recognize the responses of a node that lags behind.
+
 // replicatedLog is what the driver knows about a partition. readable is for readBack. The other fields are for
 // barriers and clusters.
 type replicatedLog struct {

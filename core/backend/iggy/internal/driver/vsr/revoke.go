@@ -148,13 +148,14 @@ func (r *revoker) revokeChange(ctx context.Context, c *lostChange) error {
 		if err == nil {
 			return nil
 		}
-		if responds(ctx, n) {
+		if answersPing(ctx, n) {
 			refusal = err
 		}
 	}
 	switch {
 	case ctx.Err() != nil:
 		return ctx.Err()
+	// No node responds, or the cluster has no quorum. An outage is no refusal, so the time limit starts again.
 	case refusal == nil, r.nodes.Replicated() && !r.nodes.Up():
 		c.refusedSince = time.Time{}
 		return driver.Unavailable(pool.ErrUnreachable)
@@ -168,7 +169,8 @@ func (r *revoker) revokeChange(ctx context.Context, c *lostChange) error {
 	return driver.Unavailable(fmt.Errorf("cannot end the session of an unanswered request to the Iggy server: %v", refusal))
 }
 
-func responds(ctx context.Context, n *cluster.Node) bool {
+// answersPing reports whether a node responds at all.
+func answersPing(ctx context.Context, n *cluster.Node) bool {
 	_, err := n.Do(ctx, node.Request{Request: codec.Ping(), Lane: pool.Admin, Name: pool.NamePing})
 	return err == nil
 }

@@ -103,6 +103,8 @@ func (d server010) routeOf(ctx context.Context, topic *topicRoutes, p partition)
 	switch {
 	case err != nil && !missing:
 		return nil, err
+	// The node may lag behind, the partition may have been recreated, or this is its first use, so that no incarnation
+	// is expected yet. The metadata leader decides.
 	case missing || r.Incarnation != known.incarnation:
 		if err := d.identify(ctx, topic, p, r); err != nil {
 			return nil, err
@@ -132,6 +134,8 @@ func (d server010) lookUpRoute(ctx context.Context, p partition, failed *route) 
 		case failure == nil:
 		case !isMissingPartition(failure) && !driver.IsUnreachable(failure):
 			return nil, failure
+		// This node lacks the partition, refuses the request or is unreachable. Keep its error in case no node has a
+		// route. The first two kinds replace an earlier error, but that of an unreachable node does not.
 		case err == nil || isMissingPartition(failure) || errors.Is(failure, refusedError{}):
 			err = failure
 		}

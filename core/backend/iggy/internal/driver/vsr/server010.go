@@ -85,6 +85,7 @@ func (d server010) sendBarrier(ctx context.Context, p partition) (*route, error)
 	stream, topic := p.topic.Stream, p.topic.Name
 	if !d.nodes.Replicated() {
 		_, r, err := d.atPrimary(ctx, p, d.barrierRequest(p, codec.DeleteConsumerOffset(barrierConsumer, stream, topic, p.id)))
+		// The server has rejected the deletion, as it does if there is no such offset. That serves as a barrier too.
 		if r != nil && driver.Code(err) != 0 {
 			return r, nil
 		}
@@ -164,14 +165,15 @@ func (d server010) RehearseRecovery(ctx context.Context, t driver.Topic) error {
 	if _, err = d.interpret(metadata, r, abandoned.Response); err == nil || driver.Code(err) == codec.NotCommitted {
 		err = d.recoverChange(ctx, r, abandoned.Lost, errors.New("a new connection does not get the result of the session's last request"))
 	}
-	ended, binding := leader.Ended(ctx, abandoned)
+	// The recovery should have ended the session, so try to continue it.
+	ended, bindErr := leader.Ended(ctx, abandoned)
 	switch {
 	case err != nil:
 		return err
-	case binding == nil && !ended:
+	case bindErr == nil && !ended:
 		return errors.New("the session can be continued after its logout")
 	}
-	return binding
+	return bindErr
 }
 
 // settle implements driver.Unanswered.Settle. It ends the write's session, after which the server admits no more of

@@ -16,6 +16,10 @@ import (
 	"github.com/iggykafka/gateway/internal/util/backoff"
 )
 
+// This file implements driver.Unanswered.Settle: after a write without a conclusive response, it waits until that
+// write has taken effect or never will. Most of it is for server 0.9, together with revoke.go. server010.go has the
+// steps for server 0.10.
+
 const (
 	// routingWait exceeds the 50 ms at which the server retries a request for a partition
 	// that it is still creating.
@@ -77,6 +81,7 @@ func (d *Driver) barrier(ctx context.Context, target partition) error {
 		_, err := d.confirmLeader(ctx)
 		return err
 	}
+	// No barrier is possible if the server rejects it with a code, or if the log looks empty.
 	if err := d.sync(ctx, target); driver.Code(err) == 0 && !errors.Is(err, errMaybeEmpty) {
 		return err
 	}
@@ -117,7 +122,7 @@ func (d server09) clientsAt(ctx context.Context, target partition) ([]string, er
 	for _, n := range d.nodes.Nodes() {
 		before = append(before, n.Locals()...)
 	}
-	body, from, err := d.route(ctx, target, node.Request{Request: codec.GetClients(), Lane: pool.Admin, Name: pool.NameGetClients})
+	body, from, err := d.offerToNodes(ctx, target, node.Request{Request: codec.GetClients(), Lane: pool.Admin, Name: pool.NameGetClients})
 	clients, err := decoded(d.Driver, body, err, codec.DecodeAuthenticatedClients, nil)
 	if err != nil {
 		return nil, err

@@ -17,6 +17,9 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/vsr/node"
 )
 
+// This file manages streams and topics. A single server 0.9 needs further steps to create a topic safely, which are in
+// leftovers.go. leader.go explains how a cluster's stale metadata is recognized.
+
 const (
 	// partitionsPerRequest is the server's limit.
 	partitionsPerRequest = 1000
@@ -189,6 +192,7 @@ func (d *Driver) undoCreate(ctx context.Context, t driver.Topic, cause error) er
 	if err := d.DeleteTopic(context.WithoutCancel(ctx), t); err != nil && !driver.IsMissing(err) {
 		return fmt.Errorf("topic %s of stream %s was left incomplete (%w): %w", t.Name, t.Stream, err, cause)
 	}
+	// The topic is gone, so the unanswered request has left nothing that the caller would have to settle.
 	if u := driver.AsUnanswered(cause); u != nil {
 		return driver.Unavailable(u.Cause)
 	}

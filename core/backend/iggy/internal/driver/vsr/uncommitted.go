@@ -31,6 +31,7 @@ func (d server09) pollCommitted(ctx context.Context, p partition, from iggcon.Po
 		if driver.IsUnreachable(err) {
 			continue
 		}
+		// Statistics of zero mean that this node has committed no message.
 		if err != nil || size == (logSize{}) {
 			return driver.Polled{}, err
 		}

@@ -48,7 +48,7 @@ func (d server09) capabilities(caps *driver.Capabilities) {
 }
 
 func (d server09) exchangeWith(ctx context.Context, p partition, r node.Request) ([]byte, error) {
-	payload, _, err := d.route(ctx, p, r)
+	payload, _, err := d.offerToNodes(ctx, p, r)
 	return payload, err
 }
 

@@ -15,6 +15,9 @@ import (
 	"github.com/iggykafka/gateway/internal/util/backoff"
 )
 
+// This file tells readers of new messages on server 0.10, so that they need not wait for their next poll. It uses
+// "waiting polls", which the server holds until a message arrives (see node/waiter.go), and the routes of routes.go.
+
 const (
 	// waitTime is how long the server holds a waiting poll. A partition that the watcher adds meanwhile has to wait
 	// for the next poll.
@@ -111,6 +114,7 @@ func (w *nodeWatch) warn(err error) {
 
 // report passes the results of a waiting poll to the watcher. It returns the same as wait.
 func (w *nodeWatch) report(table []codec.Waited, topic *topicRoutes, used map[uint32]*route) time.Duration {
+	// quiet stays true if no partition has a message. The interval is short only if one was news to the watcher.
 	interval, quiet := quietInterval, true
 	for _, entry := range table {
 		switch r := used[entry.Partition]; {

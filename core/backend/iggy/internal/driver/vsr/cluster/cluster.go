@@ -56,7 +56,8 @@ type Cluster struct {
 	// nodes are the seeds until Start has found the members, which never change.
 	nodes      atomic.Pointer[[]*Node]
 	replicated atomic.Bool
-	term       atomic.Pointer[term]
+	// term names the current metadata leader. monitor.go keeps it up to date.
+	term atomic.Pointer[term]
 
 	mu       sync.Mutex
 	monitors *tasks.Group // ends with Close
@@ -182,6 +183,7 @@ func (c *Cluster) awaitNodes(ctx context.Context) error {
 				continue
 			}
 			failure := n.Failure()
+			// refusal.go explains why one node may refuse valid credentials.
 			if n.refusal() != nil { // not final, because a seed has accepted the same credentials
 				c.reportRefusal(n)
 			} else if transport.IsFinal(failure) {

@@ -9,6 +9,9 @@ import (
 	"github.com/iggykafka/gateway/internal/util/backoff"
 )
 
+// This file finds out which node is the metadata leader. One node's view may be out of date, so the gateway keeps
+// asking all nodes, and believes a quorum. route.go uses the result to choose the node for a request.
+
 // monitorInterval is how often each node is asked for its leader.
 const monitorInterval = 250 * time.Millisecond
 

@@ -6,6 +6,9 @@ import (
 	iggcon "github.com/apache/iggy/foreign/go/contracts"
 )
 
+// Since server 0.9, the settings of a topic or a stream are "options": pairs of a key and a typed value. This file
+// encodes them for requests, and decodes those that the gateway needs from responses.
+
 // Keys of topic options.
 const (
 	OptionExpiry      = "message_expiry"

@@ -87,6 +87,7 @@ func Send(buf []byte, stream, topic string, partition uint32, runs ...*driver.Ru
 	origin, fit := baseOrigin(runs)
 	length, index := batchHeaderSize, uint32(0)
 	for _, run := range runs {
+		// Some origin times are too far from the batch's to be stored as deltas (see baseOrigin).
 		if !fit {
 			run = withTimestampHeaders(run, origin)
 		}

@@ -8,6 +8,9 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/vsr/frame"
 )
 
+// This file turns the status of a response into an error. Servers 0.9 and 0.10 have codes that the SDK for 0.8 lacks,
+// and report the status of most writes in the body (see Result).
+
 // Error codes that the SDK does not know.
 const (
 	// NotCommitted means that the request may or may not take effect.

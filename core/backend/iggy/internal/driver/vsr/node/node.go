@@ -138,6 +138,7 @@ func (r Response) finality(dialect codec.Dialect) error {
 		return ErrPending
 	case err == nil && dialect != codec.V010:
 		return nil
+	// Any other response is final only if it has the proof of its commit, and no provisional code.
 	case !proven || codec.Transient(driver.Code(err)):
 		return errNotFinal
 	}
@@ -187,6 +188,7 @@ func (p protocol) Judge(r *pool.Request, response pool.Response) (pool.Verdict, 
 		}
 		return pool.Dropped, driver.ErrSessionDropped
 	}
+	// The pool repeats a metadata write while its result is pending. A deletion of segments is not Repeatable.
 	if r.Repeatable {
 		switch err := Response(response).finality(p.dialect); {
 		case errors.Is(err, ErrPending):

@@ -101,6 +101,7 @@ func (s *session) bind(roundTrip roundTripper) error {
 		return ErrSessionEnded
 	}
 	response, err := roundTrip.ask(codec.Bind(s.sender, s.secret))
+	// The server reports the end of a session in one of two ways: with an eviction, or with an error code.
 	if eviction, ok := errors.AsType[*frame.Eviction](err); ok && eviction.EndsSession() || driver.Code(err) == ierror.UnauthenticatedCode {
 		s.sender = frame.Sender{}
 		return ErrSessionEnded

@@ -53,6 +53,7 @@ func (p *Pool) Wait(ctx context.Context, r codec.Request, wait time.Duration) ([
 		return nil, err
 	}
 	if err := codec.StatusError(response.Status); err != nil {
+		// If the status means that the session has ended, the connection is of no further use.
 		if verdict, _ := p.Judge(&pool.Request{}, response); verdict != pool.Answered {
 			_ = c.socket.Close()
 		}
@@ -71,6 +72,8 @@ type waiter struct {
 	closed   bool
 }
 
+// connect returns the shared connection, and opens it if necessary. If the earlier session has ended, the second call
+// of open registers a new one.
 func (w *waiter) connect(ctx context.Context, p *Pool) (*sharedConn, error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -143,6 +146,7 @@ func (c *sharedConn) copySession() *session {
 	return new(*c.session)
 }
 
+// within returns roundTrip with a fixed context and timeout.
 func (c *sharedConn) within(ctx context.Context, timeout time.Duration) roundTripper {
 	return func(request []byte) (pool.Response, error) { return c.roundTrip(ctx, request, timeout) }
 }
