@@ -79,7 +79,7 @@ func (s *Store) CreateTopic(ctx context.Context, n backend.NewTopic) (created ba
 		return err
 	})
 	if err == nil {
-		s.mirrors.announce(ctx, created.ID)
+		s.mirrors.announce(ctx, created.ID) // does nothing unless the topic is a mirror
 	}
 	return created, err
 }
@@ -248,6 +248,7 @@ func (s *Store) EpochAt(ctx context.Context, id backend.Partition, offset int64)
 
 // EpochEnd implements backend.LeaderEpochs.
 func (s *Store) EpochEnd(ctx context.Context, id backend.Partition, epoch int32) (backend.EpochEnd, error) {
+	// This is s.partition, except that a mirror first waits for the topic's latest configs.
 	p, err := s.mirrors.upToDate(ctx, id)
 	if err != nil {
 		return backend.EpochEnd{}, err
@@ -261,6 +262,7 @@ func (s *Store) CommitOffsets(ctx context.Context, group string, commits []backe
 	if err != nil {
 		return err
 	}
+	// Offsets that are copied from a mirror's source are stored only while the topic is still that mirror.
 	return s.mirrors.whileMirrors(ctx, sourcesOf(commits), func() error { return o.groups.CommitOffsets(ctx, group, commits) })
 }
 
@@ -378,6 +380,7 @@ func (s *Store) LogDir(ctx context.Context) (backend.LogDir, error) {
 	switch {
 	case err == nil && stats.TotalDiskSpace > 0:
 		dir.Total, dir.Usable = int64(min(stats.TotalDiskSpace, math.MaxInt64)), int64(min(stats.FreeDiskSpace, math.MaxInt64))
+	// The server has not answered. After a refusal or a malformed response, the sizes just stay unknown.
 	case err != nil && driver.Code(err) == 0 && !errors.Is(err, driver.ErrBadReply):
 		return backend.LogDir{}, err
 	}

@@ -18,6 +18,9 @@ import (
 	"github.com/iggykafka/gateway/internal/util/network"
 )
 
+// This file chooses the driver for the server's release, and detects that release if the configuration names
+// none.
+
 // protocolAuto is the default of iggy.protocol. An empty value means the same.
 const protocolAuto = "auto"
 

@@ -133,6 +133,7 @@ func (e *environment) partitionDeps(held fence.Lease, meta *metastore.Store, top
 // gotLease reports whether the store has got the lease under which it serves. It may have lost that since.
 func (e *environment) gotLease() bool { return e.lost.Load() != nil }
 
+// leaseLost reports whether the store has had the lease under which it serves, and has lost it.
 func (e *environment) leaseLost() bool {
 	lost := e.lost.Load()
 	return lost != nil && tasks.Closed(*lost)
@@ -175,6 +176,8 @@ func (e *environment) newOwner(held fence.Lease, meta *metastore.Store, configs 
 	}
 }
 
+// journalError and streamError prefix an error with the configuration key and the name of the stream that it
+// concerns.
 func (e *environment) journalError(err error) error {
 	return fmt.Errorf("iggy.internal_stream: %s: %w", e.cfg.InternalStream, err)
 }

@@ -105,6 +105,7 @@ func (g *gateway) open(ctx context.Context) (parts, error) {
 	}, nil
 }
 
+// failure implements mode, as do the methods from here to holdsJournal. store.go describes them.
 func (g *gateway) failure() error {
 	if g.alive.Err() == nil { // Err takes no lock, unlike Cause, and every request comes here
 		return nil
@@ -294,6 +295,8 @@ func (g *gateway) AwaitCoordinating(ctx context.Context) bool {
 	return g.isController() && g.controller.journal.Load().Current(ctx) == nil
 }
 
+// isController reports whether Membership names this gateway as the controller. Unlike Coordinating, it does
+// not require that the journal's lease is confirmed right now.
 func (g *gateway) isController() bool {
 	m := g.Membership()
 	return m.Controller == m.Self

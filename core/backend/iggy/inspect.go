@@ -15,6 +15,9 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/inspect"
 )
 
+// This file runs the checks of package inspect: after a start, which logs the findings, and for Inspect, which
+// returns them.
+
 // inspectGrace is how long Inspect waits, beyond iggy.connect_timeout, for a server that
 // accepts connections and does not respond.
 const inspectGrace = time.Second
@@ -115,6 +118,7 @@ func connectOnce(ctx context.Context, cfg Config, log *zap.Logger) (driver.Drive
 	return connectOnceWith(ctx, cfg, Options{Log: log})
 }
 
+// connectOnceWith is connectOnce with further options.
 func connectOnceWith(ctx context.Context, cfg Config, opts Options) (driver.Driver, error) {
 	ctx, cancel := context.WithTimeout(ctx, cfg.ConnectTimeout+inspectGrace)
 	defer cancel()

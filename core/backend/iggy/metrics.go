@@ -58,6 +58,7 @@ func (e *environment) register(collectors ...prometheus.Collector) error {
 	return nil
 }
 
+// perTopic describes a metric with the label topic.
 func perTopic(name, help string) *prometheus.Desc {
 	return prometheus.NewDesc("kafka_gateway_iggy_"+name, help, []string{"topic"}, nil)
 }

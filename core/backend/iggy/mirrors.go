@@ -72,6 +72,7 @@ func (m mirrors) RaiseEpoch(ctx context.Context, id backend.Partition, source st
 // and relies on the response, so this gateway must not answer as if the topic were still a mirror.
 func (m mirrors) upToDate(ctx context.Context, id backend.Partition) (*partition.Partition, error) {
 	p, err := m.store.partition(ctx, id)
+	// A writable partition is no mirror.
 	if err != nil || p.CheckWritable() == nil {
 		return p, err
 	}

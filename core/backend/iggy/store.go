@@ -227,6 +227,7 @@ func (s *Store) serving() error {
 // leading is like serving, but also confirms the lease, for which it may wait. It is for calls whose result would be
 // out of date if another gateway had taken over.
 func (s *Store) leading(ctx context.Context) error {
+	// Only with Config.Standby, which scale-out implies, is another gateway waiting to take over.
 	if s.serving() != nil || s.cfg.Standby && s.meta.Current(ctx) != nil {
 		return backend.ErrUnavailable
 	}

@@ -44,11 +44,11 @@ type acquirer struct {
 	opts    Options
 	stream  *stream
 	holder  *holder
-	standby lease.Standby
+	standby lease.Standby // decides when a standby claims (standby.go)
 
 	lessDurable map[uint64]bool // by generation: its topic is less durable than a new one would be
 	claimed     *topicLog       // the last log that may have our claim
-	witness     witness
+	witness     witness         // reports records that vanish between two attempts
 }
 
 // acquire makes this gateway the owner of the journal, and returns the current generation.
@@ -118,6 +118,7 @@ func (a *acquirer) attempt(ctx context.Context) error {
 		return fmt.Errorf("%w: topic %s has lost %d records that were acknowledged; committed offsets, groups, configs, users and ACLs may be out of date; %s", backend.ErrStorage, l.at.Name, n, lossRemedy)
 	}
 	lacksInitialContent := l.number() > 1 && !l.state.complete
+	// A log that ends with unreadable records, or lacks its initial content, takes no commits until it is replaced.
 	l.voidable = l.skipping || lacksInitialContent
 	l.obsolete = l.voidable || a.lessDurable[l.number()]
 	if l.skipping {
@@ -237,6 +238,7 @@ func (a *acquirer) find(ctx context.Context) (*topicLog, error) {
 		if l.state.marked {
 			return a.followSeals(ctx, l)
 		}
+		// The only generation is the first, and has no valid record: it is new, or has lost everything.
 		if n == 1 && len(numbers) == 1 && l.state.last == none {
 			if err := l.checkUnused(); err != nil && !a.opts.AcceptLoss {
 				return nil, err
@@ -303,6 +305,7 @@ func (a *acquirer) await(ctx context.Context, l *topicLog) error {
 	start := time.Now()
 	gone := 0 // consecutive polls for which the server has listed none of the owner's connections
 	logged := false
+	// Wait while the log has an owner that has not released the lease, and may still hold it.
 	for s.last != none && !s.released && time.Since(start) < a.expiry(s.lease) {
 		if departed(ctx, a.stream.caps.Peers, s.lease.addresses) {
 			gone++
@@ -326,7 +329,7 @@ func (a *acquirer) await(ctx context.Context, l *topicLog) error {
 			return err
 		}
 		switch {
-		case s.sealed != 0:
+		case s.sealed != 0: // the owner has begun a new generation
 			return errMoved
 		case s.last != before && !s.released && !departed(ctx, a.stream.caps.Peers, s.lease.addresses):
 			// A killed owner's in-flight write does not prove that it is alive.

@@ -95,6 +95,8 @@ func (a *appender) append(ctx context.Context, l *topicLog, entries ...*entry) e
 				return err
 			}
 		}
+		// Where polls can lag (l.stale), only the offset in a response shows how far the log has to be read; see
+		// stale.go.
 		unanswered := driver.AsUnanswered(err)
 		if l.stale && err == nil && receipt.HasOffset {
 			if err := l.checkReceipt(receipt, sent); err != nil {

@@ -43,7 +43,7 @@ func (c *compaction) copy(ctx context.Context) (err error) {
 	switch {
 	case c.to == nil:
 		c.to, err = c.stream.createNext(ctx)
-		c.to.state.content = nil
+		c.to.state.content = nil // the content is in memory already; see state.content
 		return err
 	case c.pull == nil:
 		rec = record{kind: kindBegin, number: c.to.number(), previous: c.from.number(), lease: c.holder.describe(ctx)}

@@ -23,7 +23,7 @@ func (j *Journal) Current(ctx context.Context) error {
 	case j.holder.held.Lasts():
 		return j.Err()
 	}
-	return j.submit(ctx, &commit{}, appendChanges(nil, nil))
+	return j.submit(ctx, &commit{}, appendChanges(nil, nil)) // a commit without changes
 }
 
 // Confirmed reports whether Current would return nil at once.

@@ -14,6 +14,7 @@ type refusal struct{ error }
 
 func (r refusal) Unwrap() error { return r.error }
 
+// admit asks Options.Gate, if there is one, whether this gateway may use the journal.
 func (a *acquirer) admit(s *state, running uuid.UUID) error {
 	if a.opts.Gate == nil {
 		return nil

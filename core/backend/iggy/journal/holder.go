@@ -63,6 +63,7 @@ func (h *holder) claim(ctx context.Context, l *topicLog) error {
 	s := l.state
 	h.sends.HoldSends() // the claim names only the present connections, so later ones must wait for a renewal
 	rec := record{kind: kindClaim, after: s.last, lease: h.describe(ctx)}
+	// In a log without a valid record, the first record takes the place of a claim.
 	if s.last == none {
 		rec.kind, rec.number = kindBegin, l.number()
 		// A later generation is empty only if the server has lost its records. Naming a predecessor keeps
@@ -76,6 +77,7 @@ func (h *holder) claim(ctx context.Context, l *topicLog) error {
 		entries = append(entries, h.propose(l)...)
 	}
 	err := h.append(ctx, l, entries...)
+	// Another gateway has written first, and still owns this generation.
 	if errors.Is(err, errFenced) && !s.released && s.sealed == 0 {
 		return &OwnedError{h.opts.Stream, s.lease}
 	}
@@ -166,11 +168,13 @@ func (h *holder) leaseVersion() byte {
 	return h.inherited
 }
 
+// noPeers is the driver.Peers of a lease that names no connections.
 type noPeers struct{}
 
 func (noPeers) Locals() []string                          { return nil }
 func (noPeers) Clients(context.Context) ([]string, error) { return nil, errors.ErrUnsupported }
 
+// noGate is a driver.SendGate that holds nothing back.
 type noGate struct{}
 
 func (noGate) HoldSends()               {}

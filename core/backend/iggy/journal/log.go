@@ -112,6 +112,7 @@ type entry struct {
 
 func newEntry(rec record) *entry { return &entry{rec: rec, id: iggcon.MessageID(uuid.New())} }
 
+// missing returns the entries that are not known to be stored.
 func missing(entries []*entry) []*entry {
 	return slices.DeleteFunc(slices.Clone(entries), func(e *entry) bool { return e.stored })
 }
@@ -190,6 +191,7 @@ func (l *topicLog) areOnlyNewRecords(ctx context.Context, entries []*entry) (boo
 // checkTail checks that the log still has the same message before next. A log
 // that was truncated and has grown again has a different one.
 func (l *topicLog) checkTail(ctx context.Context) error {
+	// Nothing has been read yet, or the last offset was skipped, so there is nothing to compare.
 	if l.tail == (iggcon.MessageID{}) {
 		return nil
 	}
@@ -197,6 +199,7 @@ func (l *topicLog) checkTail(ctx context.Context) error {
 	switch {
 	case err != nil && !driver.Unreadable(err):
 		return err
+	// The poll has not returned the message. The log may be misread, the node may lag, or the message is lost.
 	case err != nil || len(p.Messages) == 0 || p.Messages[0].Header.Offset != l.next-1:
 		if there, err := l.hasTailFromFound(ctx); there || err != nil {
 			return err
@@ -245,6 +248,7 @@ func (l *topicLog) end(ctx context.Context) (uint64, error) {
 	return 0, err
 }
 
+// poll polls from an offset. It returns errStale for an outdated response, and keeps l.found up to date.
 func (l *topicLog) poll(ctx context.Context, offset uint64, count uint64) (driver.Polled, error) {
 	p, err := l.server.Poll(ctx, l.at, 0, iggcon.OffsetPollingStrategy(offset), uint32(count))
 	if err == nil {
@@ -419,6 +423,7 @@ func (l *topicLog) checkUnused() error {
 	return fmt.Errorf("%w: topic %s has lost all its records, including any committed offsets, groups, configs, users and ACLs; %s", backend.ErrStorage, l.at.Name, lossRemedy)
 }
 
+// damaged returns the error for a record that cannot be decoded or applied.
 func (l *topicLog) damaged(offset uint64, err error) error {
 	return fmt.Errorf("%w: stream %s, topic %s, offset %d: %w", backend.ErrStorage, l.at.Stream, l.at.Name, offset, err)
 }

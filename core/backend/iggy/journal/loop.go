@@ -42,7 +42,7 @@ func (j *Journal) run(ctx context.Context) {
 func (j *Journal) work(ctx context.Context) {
 	for {
 		idle := j.queue.empty()
-		j.watch()
+		j.startWatchdog()
 		j.round(ctx)
 		j.queue.unwatch()
 		if idle || j.Err() != nil {
@@ -61,8 +61,8 @@ func (j *Journal) finish(ctx context.Context) {
 	}
 }
 
-// watch starts the queue's watchdog. If the loop makes no progress in time, the queue rejects commits.
-func (j *Journal) watch() {
+// startWatchdog starts the queue's watchdog. If the loop makes no progress in time, the queue rejects commits.
+func (j *Journal) startWatchdog() {
 	j.queue.watch(j.opts.Patience + lease.Allowance(j.holder.pace.slowWrite(time.Now())))
 }
 
@@ -138,7 +138,7 @@ func (j *Journal) do(ctx context.Context, a action) error {
 			return err
 		}
 		if c.serving && c.stage == copying {
-			j.watch() // the waiting commits are written next, so restart their timeout
+			j.startWatchdog() // the waiting commits are written next, so restart their timeout
 		}
 	case doSeal:
 		if err := j.noteOutcome(c.seal(ctx)); err != nil {
@@ -170,7 +170,7 @@ func (j *Journal) abandonCompaction(ctx context.Context, err error) {
 	switch {
 	case c.repair:
 		j.repairFailed(ctx, err)
-	case j.write == nil:
+	case j.write == nil: // no write is waiting for a repair
 		j.compactAfter = time.Now().Add(retryAfter)
 	case c.stage != sealed:
 		j.write.postpones = true // the delay begins after the repair

@@ -95,6 +95,7 @@ func next(s situation, now time.Time) (action, turn) {
 		return doRepair, s.turn
 	case s.unfinished:
 		return doResend, s.turn
+	// An obsolete log is replaced before the round's commits, and not after them.
 	case s.turn == commitsTurn && s.obsolete && !s.short && !s.stopping && s.compactionDue(now):
 		return doCompact, commitsTurn
 	case s.turn == commitsTurn:

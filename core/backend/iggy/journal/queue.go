@@ -30,7 +30,7 @@ var (
 	errQueueFull = fmt.Errorf("%w: the journal's write queue is full", backend.ErrUnavailable)
 )
 
-// commit is a call of Commit.
+// commit is a call of Commit, Amend or AmendFor.
 type commit struct {
 	*entry
 	decide func() []Change // set by Amend; returns the changes when the commit is processed

@@ -184,6 +184,7 @@ func decode(payload []byte) (record, error) {
 	return r, nil
 }
 
+// body decodes what follows the header. It reverses appendBody.
 func (r *record) body(d *decoder) {
 	switch r.kind {
 	case kindBegin:

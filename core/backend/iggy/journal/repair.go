@@ -48,8 +48,9 @@ func (j *Journal) repairFailed(ctx context.Context, err error) {
 // claims that log again if the server has lost our claim.
 func (j *Journal) reopen(ctx context.Context, entries []*entry) (*topicLog, error) {
 	l, err := j.rereadMarked(ctx, entries)
-	// If the server has lost the mark, l is an earlier generation. Follow its seals as far as they are ours or
-	// lead no further than our current generation.
+	// If the server has lost the mark, l is an earlier generation, which may be sealed. Move on to its successor as
+	// long as the seal is our own, or names a generation no later than our current one. passed collects the
+	// generations that are left behind.
 	passed := []*topicLog{j.log}
 	for err == nil && l.state.sealed != 0 && (l.state.sealed <= j.log.number() || l.state.owns(j.holder.id)) {
 		passed = append(passed, l)
@@ -60,8 +61,10 @@ func (j *Journal) reopen(ctx context.Context, entries []*entry) (*topicLog, erro
 		return nil, err
 	case err != nil:
 		return nil, unavailable(err)
+	// Another gateway has taken over: it has sealed the log, or the log's owner is neither we nor one of our
+	// predecessors.
 	case l.state.sealed != 0, l.state.last != none && !slices.Contains(j.log.state.owners, l.state.owner):
-		return nil, fencedBy(l.state.lease) // neither we nor an earlier owner wrote last
+		return nil, fencedBy(l.state.lease)
 	}
 	for _, e := range missing(entries) {
 		e.payload = nil // it needs a new sequence number

@@ -18,6 +18,9 @@ import (
 	"github.com/iggykafka/gateway/internal/util/tasks"
 )
 
+// This file is how a standby waits in Open. It keeps reading the log, and lease.Standby decides from the
+// owner's silence when to claim it. Meanwhile a Follower shows the rest of the gateway what has been read.
+
 // errResync makes a standby read the journal from the start.
 var errResync = errors.New("the standby has to read the journal again")
 
@@ -39,9 +42,9 @@ type yielder interface {
 // Follower reports the progress of a standby while Open waits. The zero value is ready to
 // use, and it is safe for concurrent use.
 type Follower struct {
-	last     atomic.Pointer[sighting]
-	polled   atomic.Pointer[time.Time]
-	replaced tasks.Signal
+	last     atomic.Pointer[sighting]  // nil until the journal has been read to its end
+	polled   atomic.Pointer[time.Time] // when the server last responded; see Lag
+	replaced tasks.Signal              // notified when the journal has a new owner
 }
 
 // sighting is what a standby knew after it had read the journal to its end.
@@ -140,6 +143,7 @@ func (a *acquirer) standBy(ctx context.Context, l *topicLog) error {
 			// An outage is waited out. After any other error, or polls that lag for a whole lease, begin again.
 			return fmt.Errorf("%w: %w", errResync, err)
 		}
+		// The owner has just written a record, so it is known to run.
 		if s.last != before && !s.released {
 			if err := a.admit(s, s.owner); err != nil {
 				return err
@@ -230,6 +234,7 @@ func (a *acquirer) poll(ctx context.Context, l *topicLog) error {
 		current = ownerIsSilent && a.stream.sync(ctx, l) == nil
 	}
 	err := l.follow(ctx)
+	// The content may be incomplete if a later generation exists, or if offsets were skipped.
 	if current && err == nil && l.state.sealed == 0 && l.skips == 0 {
 		a.opts.Deployment.Observe(l.state.content, began)
 	}

@@ -80,6 +80,7 @@ func (s *state) owns(owner uuid.UUID) bool {
 	return s.last != none && s.owner == owner && !s.released
 }
 
+// begin accepts the record that begins a generation, unless another valid record has come first.
 func (s *state) begin(offset uint64, r *record) bool {
 	if s.last != none {
 		return false
@@ -102,6 +103,7 @@ func (s *state) claim(offset uint64, r *record) bool {
 	return true
 }
 
+// own makes the writer of a begin or a claim the owner.
 func (s *state) own(offset uint64, r *record) {
 	s.owner = r.owner
 	s.lease = r.lease

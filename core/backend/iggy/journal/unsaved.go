@@ -31,6 +31,7 @@ func (s *stream) awaitSaved(ctx context.Context, l *topicLog, known driver.Faile
 			s.unsaved.Store(true)
 			defer s.unsaved.Store(false)
 		}
+		// The server has been reached, and has shown no unsaved records.
 		if !unsaved && !errors.Is(err, backend.ErrUnavailable) && ctx.Err() == nil {
 			l.follower.responded()
 			return nil // the caller's next poll reports any other error

@@ -8,6 +8,7 @@ import (
 	"github.com/iggykafka/gateway/core/backend"
 )
 
+// errVoidable refuses the commits to a log that has to be replaced first; see topicLog.voidable.
 var errVoidable = errors.New("the journal has lost or unreadable records, and has not been rewritten yet")
 
 // write is a send to the current generation, from its first attempt until its commits have their results.

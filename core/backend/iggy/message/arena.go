@@ -20,6 +20,7 @@ const (
 func (a *arena) take(n int) []byte {
 	a.used += n
 	if n > len(a.piece)-a.at {
+		// A large slice gets its own allocation, unless reset has planned a piece that holds it.
 		if n > max(largestPiece/4, a.want) {
 			return make([]byte, 0, n)
 		}

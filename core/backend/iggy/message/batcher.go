@@ -151,8 +151,8 @@ func (a *appending) message(m *Message) bool {
 // add adds the decoded record to the open batch, or else to a new batch. It returns false if it does not fit.
 func (a *appending) add(m *Message, timestamp int64) bool {
 	offset, r, codec := int64(m.Header.Offset), &a.decoder.record, a.Codec
-	if a.ProducerCodec && a.decoder.marks.codec != record.None {
-		codec = a.decoder.marks.codec
+	if a.ProducerCodec && a.decoder.ownHeaders.codec != record.None {
+		codec = a.decoder.ownHeaders.codec
 	}
 	if a.open {
 		if codec == a.codec && a.continues(offset) && a.extend(r, offset, timestamp) {
@@ -162,10 +162,13 @@ func (a *appending) add(m *Message, timestamp int64) bool {
 	}
 	t := a.decoder.transaction
 	base := a.begin
+	// The batch does not cover the gap before its first record if that is too wide for an offset delta, or if the
+	// batch is transactional, which the label shows.
 	if offset-base > math.MaxInt32 || t.label != "" {
 		base = offset
 	}
 	r.OffsetDelta, r.TimestampDelta = int32(offset-base), 0
+	// Unless the record must be returned, begin a batch only if it fits, and is worth compressing.
 	if need := record.HeaderSize + record.RecordSize(r); !a.needsOne() && (need > a.room() || a.tooLittleToCompress(codec)) {
 		return false
 	}

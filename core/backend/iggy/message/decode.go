@@ -51,9 +51,9 @@ type decoder struct {
 	record      record.Record
 	timestamp   int64
 	transaction transaction
-	marks       marks
+	ownHeaders  ownHeaders
 
-	// block is the encoded user headers from which marks and the record's headers were parsed, if parsed
+	// block is the encoded user headers from which ownHeaders and the record's headers were parsed, if parsed
 	// is true. Consecutive messages often have the same user headers, which are then parsed only once.
 	block  []byte
 	parsed bool
@@ -72,6 +72,7 @@ func (d *decoder) forget() {
 	*d = decoder{record: record.Record{Headers: headers}, name: d.name}
 }
 
+// decode converts a message, and leaves the result in the decoder's fields.
 func (d *decoder) decode(m *Message) error {
 	if !d.parsed || !bytes.Equal(m.UserHeaders, d.block) {
 		if err := d.parse(m.UserHeaders); err != nil {
@@ -87,22 +88,22 @@ func (d *decoder) decode(m *Message) error {
 }
 
 // native reports whether an Iggy client wrote the last message.
-func (d *decoder) native() bool { return d.marks.version == nil }
+func (d *decoder) native() bool { return d.ownHeaders.version == nil }
 
 // plain reports whether the last message needs no special decoding: its payload is the record's value,
 // and its origin timestamp is the record's timestamp.
 func (d *decoder) plain() bool {
-	return d.marks.envelope == nil && d.marks.value == nil && d.marks.timestamp == nil
+	return d.ownHeaders.envelope == nil && d.ownHeaders.value == nil && d.ownHeaders.timestamp == nil
 }
 
-// parse reads a block of user headers into the marks and the record's headers.
+// parse reads a block of user headers into d.ownHeaders and the record's headers.
 func (d *decoder) parse(block []byte) error {
 	d.parsed = false
 	d.resetHeaders()
-	if !d.marks.parse(block, &d.record.Headers) {
+	if !d.ownHeaders.parse(block, &d.record.Headers) {
 		return fmt.Errorf("%w: broken user headers", ErrUnreadable)
 	}
-	if v := d.marks.version; v == nil {
+	if v := d.ownHeaders.version; v == nil {
 		d.nativeHeaders(block)
 	} else if string(v) != layoutVersion {
 		return fmt.Errorf("%w: layout version %x", ErrUnreadable, v[:min(len(v), 8)])
@@ -122,7 +123,7 @@ func (d *decoder) resetHeaders() {
 // nativeHeaders makes all user headers of a native client's message the record's headers. The caller has
 // checked that the block is well-formed.
 func (d *decoder) nativeHeaders(block []byte) {
-	d.marks = marks{}
+	d.ownHeaders = ownHeaders{}
 	d.resetHeaders()
 	for len(block) > 0 {
 		var e entry
@@ -158,8 +159,8 @@ func notNil(b []byte) []byte {
 	return b
 }
 
-// marks has the values of the gateway's own user headers, such as kafka.v and kafka.key. An absent one is nil.
-type marks struct {
+// ownHeaders has the values of the gateway's own user headers, such as kafka.v and kafka.key. An absent one is nil.
+type ownHeaders struct {
 	version, timestamp, value, envelope []byte
 	key, label, producer                []byte
 	timestampKind                       byte
@@ -169,8 +170,8 @@ type marks struct {
 // parse reads a block of user headers, and reports whether it is well-formed. It appends the
 // record's headers to headers, unless that is nil. If one of the gateway's own
 // headers is repeated, the last one counts.
-func (f *marks) parse(block []byte, headers *record.Headers) bool {
-	*f = marks{}
+func (f *ownHeaders) parse(block []byte, headers *record.Headers) bool {
+	*f = ownHeaders{}
 	if bytes.HasPrefix(block, plainBlock) {
 		f.version, block = plainBlock[len(plainBlock)-len(layoutVersion):], block[len(plainBlock):]
 	}
@@ -195,7 +196,8 @@ func (f *marks) parse(block []byte, headers *record.Headers) bool {
 	return true
 }
 
-func (f *marks) note(key []byte, kind byte, value []byte) {
+// note keeps the value of a user header if its key is one of the gateway's own.
+func (f *ownHeaders) note(key []byte, kind byte, value []byte) {
 	switch string(key) {
 	case headerVersion:
 		f.version = value
@@ -218,7 +220,7 @@ func (f *marks) note(key []byte, kind byte, value []byte) {
 
 // gatewayRecord completes the record of a message that a gateway wrote, whose user headers have been parsed.
 func (d *decoder) gatewayRecord(m *Message) (err error) {
-	found, r := &d.marks, &d.record
+	found, r := &d.ownHeaders, &d.record
 	if found.timestamp == nil {
 		d.timestamp = originTime(m)
 	} else if d.timestamp, err = found.time(m); err != nil {
@@ -268,7 +270,7 @@ func serverTime(m *Message) int64 { return int64(m.Header.Timestamp / 1000) }
 
 // time returns the timestamp of a message that has the header kafka.ts. This gateway writes that header as
 // text. Apache Iggy's own Kafka gateway writes an int64, in which −1 stands for a record without a timestamp.
-func (f *marks) time(m *Message) (ms int64, err error) {
+func (f *ownHeaders) time(m *Message) (ms int64, err error) {
 	if string(f.timestamp) == timestampEpoch {
 		return 0, nil
 	}

@@ -60,11 +60,12 @@ func (e *encoder) begin(codec record.Codec, t transaction) {
 
 // encode stores a record in m, of which only the ID is set. It ignores the record's offset and timestamp deltas.
 func (e *encoder) encode(m *Message, timestamp int64, r *record.Record) (err error) {
+	// ts is the value of the header kafka.ts, or nil if the origin timestamp is enough.
 	var ts []byte
 	m.Header.OriginTimestamp, ts = e.stamp(timestamp)
 	size, fits := 0, true
 	if r.Key != nil || r.Headers.Len() > 0 {
-		size, fits = e.nativeSize(r)
+		size, fits = e.userHeadersSize(r)
 	} else if n := len(r.Value); ts == nil && !e.copies && 0 < n && n <= MaxPayload {
 		// The record is only a value, which needs no memory and no header of its own.
 		m.Payload, m.UserHeaders = r.Value, e.common
@@ -80,7 +81,7 @@ func (e *encoder) encode(m *Message, timestamp int64, r *record.Record) (err err
 		size += entrySize(len(headerValue), len(marker))
 	}
 	if fits && size+e.reserved <= MaxUserHeaders {
-		err = e.native(m, r, ts, marker, size)
+		err = e.withoutEnvelope(m, r, ts, marker, size)
 	} else {
 		e.envelopes++
 		err = e.envelope(m, r, ts)
@@ -115,9 +116,9 @@ func valueMarker(value []byte) string {
 	return ""
 }
 
-// nativeSize returns the size of the user headers that would store a record's key and headers. fits is false
+// userHeadersSize returns the size of the user headers that would store a record's key and headers. fits is false
 // if Iggy's rules for user headers forbid that, so that the record needs an envelope.
-func (e *encoder) nativeSize(r *record.Record) (size int, fits bool) {
+func (e *encoder) userHeadersSize(r *record.Record) (size int, fits bool) {
 	if r.Key != nil {
 		if len(r.Key) == 0 || len(r.Key) > maxField {
 			return 0, false
@@ -153,9 +154,9 @@ func (e *encoder) repeats(headers *record.Headers) bool {
 	return repeated
 }
 
-// native stores a record without an envelope: its value as the payload, and its key and headers as user
+// withoutEnvelope stores a record's value as the payload, and its key and headers as user
 // headers. size is the size of all user headers.
-func (e *encoder) native(m *Message, r *record.Record, ts []byte, marker string, size int) error {
+func (e *encoder) withoutEnvelope(m *Message, r *record.Record, ts []byte, marker string, size int) error {
 	switch {
 	case len(r.Value) > MaxPayload:
 		return fmt.Errorf("%w: a value of %d bytes, limit %d", ErrTooLarge, len(r.Value), MaxPayload)
@@ -175,7 +176,7 @@ func (e *encoder) native(m *Message, r *record.Record, ts []byte, marker string,
 		block = appendEntry(block, kindString, headerTimestamp, nil, ts)
 	}
 	if marker != "" {
-		block = appendMark(block, headerValue, marker)
+		block = appendOwnHeader(block, headerValue, marker)
 	}
 	if r.Key != nil {
 		block = appendEntry(block, kindString, headerKey, nil, r.Key)
@@ -211,6 +212,6 @@ func (e *encoder) envelope(m *Message, r *record.Record, ts []byte) error {
 	if ts != nil {
 		block = appendEntry(block, kindString, headerTimestamp, nil, ts)
 	}
-	m.UserHeaders = appendMark(block, headerEnvelope, envelopeVersion)
+	m.UserHeaders = appendOwnHeader(block, headerEnvelope, envelopeVersion)
 	return nil
 }

@@ -91,6 +91,7 @@ const (
 	expectedAtFirst = 1024 // of a compressed batch
 )
 
+// expected returns for how many messages of the batch to allocate memory in advance.
 func (c *Converter) expected() int {
 	n := min(int64(c.batch.Count), c.limits.MaxBytes/(Overhead+1))
 	if c.copies {

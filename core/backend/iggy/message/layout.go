@@ -85,14 +85,14 @@ func appendEntry(block []byte, keyKind byte, prefix string, name, value []byte) 
 	return append(block, value...)
 }
 
-// appendMark appends one of the gateway's own headers.
-func appendMark(block []byte, key, value string) []byte {
+// appendOwnHeader appends one of the gateway's own headers.
+func appendOwnHeader(block []byte, key, value string) []byte {
 	return appendEntry(block, kindString, key, nil, []byte(value))
 }
 
 // plainBlock is the block of a record with neither key nor headers, which has only the version header. It is
 // shared, and must not be modified.
-var plainBlock = appendMark(nil, headerVersion, layoutVersion)
+var plainBlock = appendOwnHeader(nil, headerVersion, layoutVersion)
 
 // version returns the value of the version header, or nil if there is none, as in a native client's message.
 // If there are several, the last one counts, as it would for a reader that keeps headers in a map. ok is false

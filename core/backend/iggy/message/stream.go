@@ -78,6 +78,8 @@ func (s *stream) add(r *record.Record) error {
 // message to the sink.
 func (s *stream) emit() {
 	m := &s.message
+	// A message with only the common headers can use the shared block, which already ends with the writer's header
+	// if there is one.
 	if len(m.UserHeaders) == len(s.common) {
 		m.UserHeaders = s.shared
 	} else {

@@ -50,11 +50,11 @@ func (t transaction) appendHeaders(block []byte) []byte {
 	var producer [producerSize]byte
 	binary.LittleEndian.PutUint64(producer[:], uint64(t.producerID))
 	binary.LittleEndian.PutUint16(producer[8:], uint16(t.producerEpoch))
-	return appendEntry(appendMark(block, headerTransaction, string(t.label)), kindString, headerProducer, nil, producer[:])
+	return appendEntry(appendOwnHeader(block, headerTransaction, string(t.label)), kindString, headerProducer, nil, producer[:])
 }
 
 // transaction returns the transaction that the parsed headers of m name, or an error if they are invalid.
-func (f *marks) transaction(m *Message) (t transaction, _ error) {
+func (f *ownHeaders) transaction(m *Message) (t transaction, _ error) {
 	switch string(f.label) {
 	case "":
 		return t, nil
@@ -101,7 +101,7 @@ func (t transaction) marker(m *Message) record.Marker {
 // a batch that stands for it. A marker's batch is complete. A record's batch has only its
 // offset, attributes, producer id and producer epoch.
 func Transactional(m *Message) (record.Batch, bool) {
-	var found marks
+	var found ownHeaders
 	if !found.parse(m.UserHeaders, nil) || string(found.version) != layoutVersion {
 		return record.Batch{}, false
 	}

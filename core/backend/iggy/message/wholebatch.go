@@ -48,7 +48,7 @@ func WrapBatch(batch []byte, writerEpoch bool) (Message, error) {
 	}
 	const nowhere = "\xff\xff\xff\xff\xff\xff\xff\xff" + "\x00\x00\x00\x00\x00\x00\x00\x00"
 	block := make([]byte, 0, len(plainBlock)+entrySize(len(headerPlace), placeSize)+writerSize)
-	block = appendMark(appendMark(block, headerVersion, batchVersion), headerPlace, nowhere)
+	block = appendOwnHeader(appendOwnHeader(block, headerVersion, batchVersion), headerPlace, nowhere)
 	if writerEpoch {
 		block = append(block, blankWriter...)
 	}

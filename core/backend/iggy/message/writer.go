@@ -15,8 +15,8 @@ const writerSize = entryOverhead + len(headerWriter) + 16
 
 // writerPrefix and shortWriterPrefix are both forms of the header without their values.
 var (
-	writerPrefix      = appendMark(nil, headerWriter, "1234567812345678")[:writerSize-16]
-	shortWriterPrefix = appendMark(nil, headerWriter, "12345678")[:writerSize-16]
+	writerPrefix      = appendOwnHeader(nil, headerWriter, "1234567812345678")[:writerSize-16]
+	shortWriterPrefix = appendOwnHeader(nil, headerWriter, "12345678")[:writerSize-16]
 )
 
 // Writer identifies the gateway that has sent a message. A send of a gateway that has been replaced can still

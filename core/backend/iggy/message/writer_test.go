@@ -45,7 +45,7 @@ func TestWriterEpoch(t *testing.T) {
 
 func TestWriterEpochWithoutJournal(t *testing.T) {
 	t.Parallel()
-	m := Message{UserHeaders: appendMark(bytes.Clone(plainBlock), headerWriter, "\x07\x00\x00\x00\x00\x00\x00\x00")}
+	m := Message{UserHeaders: appendOwnHeader(bytes.Clone(plainBlock), headerWriter, "\x07\x00\x00\x00\x00\x00\x00\x00")}
 	require.False(t, WrittenBefore(&m, Writer{Journal: 3, Epoch: 7}))
 	require.True(t, WrittenBefore(&m, Writer{Journal: 3, Epoch: 8}))
 	require.Equal(t, plainBlock, WithoutWriterEpoch(&m))

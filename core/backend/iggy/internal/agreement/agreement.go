@@ -87,15 +87,18 @@ type Gate struct {
 	warned   uuid.UUID // the running holder without stored settings about which this gateway has warned
 }
 
-// Admit implements journal.Gate. Its error is a Conflict.
+// Admit implements journal.Gate. running is the ID of the journal's holder if that is known to run, and
+// otherwise uuid.Nil. The error is a Conflict.
 func (g *Gate) Admit(view journal.View, running uuid.UUID) error {
 	g.mu.Lock()
 	defer g.mu.Unlock()
+	// This holder's settings have been compared already.
 	if running != uuid.Nil && running == g.compared {
 		return nil
 	}
 	holder, ok := readRecord(view, metastore.KeySettings)
 	if !ok {
+		// No holder has stored settings. If none is known to run either, there is nothing to compare or to warn about.
 		if err := g.checkTopics(view, running != uuid.Nil); err != nil || running == uuid.Nil {
 			return err
 		}
@@ -105,6 +108,7 @@ func (g *Gate) Admit(view journal.View, running uuid.UUID) error {
 		}
 		return nil
 	}
+	// live is false if the stored settings are those of a holder that is not known to run.
 	live := running == holder.Owner
 	differences := g.Settings.Compare(holder.Settings)
 	for _, d := range differences {
@@ -130,6 +134,10 @@ func (g *Gate) warn(differences []Difference) {
 
 // Refuses reports whether a difference in a key stops the gateway. live is true if the gateway
 // with the other value is running.
+//
+// A difference in Stream does, unless the other gateway has stopped and the operator has accepted the change. A
+// difference in another required key does only if the other gateway runs, the change is not accepted, and this
+// gateway has not been admitted yet.
 func (g *Gate) Refuses(key string, live bool) bool {
 	accepted := slices.Contains(g.Accepted, key)
 	if key == Stream {

@@ -75,6 +75,8 @@ func (c *Cache) AheadRoom() int64 {
 	for e := c.oldest(Ahead); e != nil && time.Since(e.added) >= ttl; e = c.oldest(Ahead) {
 		c.demote(e)
 	}
+	// Batches that are Ahead may take three quarters of the lagging readers' memory, or one quarter while those
+	// readers follow each other.
 	quarters := int64(3)
 	if time.Since(c.sharedAt) < ttl {
 		quarters = 1 // leave the rest for batches that are Behind, so that the readers may drift apart

@@ -58,8 +58,13 @@ func (p *Partition) Len() int {
 // before they are evicted.
 func (p *Partition) ExpectReader() { p.readAt.Store(time.Now().UnixMilli()) }
 
-// Wants reports whether a produced batch of n bytes is worth copying into the cache. Unless the batch is small
-// or ExpectReader was called recently, that is so only if the cache has free memory, or batches older than ttl.
+// Wants reports whether a produced batch of n bytes is worth copying into the cache. It is in any of these
+// cases:
+//
+//   - The batch is small.
+//   - ExpectReader was called within ttl.
+//   - The cache has free memory for it.
+//   - The cache has a batch that is older than ttl, and so unwanted.
 func (p *Partition) Wants(n int) bool {
 	c := p.cache
 	c.mu.Lock()
@@ -215,6 +220,8 @@ func (p *Partition) DropRebuilt() { p.invalidate(func(e *entry) bool { return e.
 // Clear evicts all batches.
 func (p *Partition) Clear() { p.invalidate(func(*entry) bool { return true }) }
 
+// invalidate is drop for a caller that has not locked the cache. It also makes AddRebuilt refuse the results of
+// the polls that are in flight.
 func (p *Partition) invalidate(outdated func(*entry) bool) {
 	p.cache.mu.Lock()
 	defer p.cache.mu.Unlock()
@@ -222,6 +229,7 @@ func (p *Partition) invalidate(outdated func(*entry) bool) {
 	p.drop(outdated)
 }
 
+// drop evicts the entries for which evicted returns true. The caller has locked the cache.
 func (p *Partition) drop(evicted func(*entry) bool) {
 	p.batches = slices.DeleteFunc(p.batches, func(e *entry) bool {
 		if !evicted(e) {

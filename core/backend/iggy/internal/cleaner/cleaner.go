@@ -15,6 +15,10 @@ import (
 	"github.com/iggykafka/gateway/core/topicconfig"
 )
 
+// This file has the cleaner's view of a partition, and the round that visits all partitions. For each, it runs
+// a pass (pass.go) if one is due (due.go), and frees disk space: by deleting segments (segments.go), or by a
+// rewrite (rewriting.go).
+
 // Record is a stored record as the cleaner sees it. A message that is not a Kafka record has no key.
 type Record struct {
 	compaction.Record
@@ -135,21 +139,21 @@ const (
 type Cleaner struct {
 	opts     Options
 	notes    map[backend.Partition]*notes
-	failures rate.Sometimes
-	slow     bool // the last round took slowRound or longer
+	failures rate.Sometimes // limits how often failures are logged
+	slow     bool           // the last round took slowRound or longer
 }
 
 // notes is what the cleaner remembers of a partition between rounds, to avoid I/O.
 type notes struct {
-	log      Log // a partition that returns from another gateway has a new Log, and gets new notes
-	dirty    dirtyPart
+	log      Log       // a partition that returns from another gateway has a new Log, and gets new notes
+	dirty    dirtyPart // decides when a pass is due
 	retryAt  time.Time // no pass runs before then, because the last one's state was too large
-	reclaim  reclaim
-	backlog  bool // the last pass ended early, because not all dirty keys fitted in memory
-	troubled int  // the number of consecutive rounds with a Problem
+	reclaim  reclaim   // the search for segments to delete, in a partition that is not rewritten
+	backlog  bool      // the last pass ended early, because not all dirty keys fitted in memory
+	troubled int       // the number of consecutive rounds with a Problem
 	// keptBytes is the size of the records that the last pass has kept, or 0 if it is unknown.
 	keptBytes int64
-	rewriting *rewriting
+	rewriting *rewriting // nil until the partition is rewritten or has a base
 }
 
 // New returns a cleaner.
@@ -160,6 +164,7 @@ func New(opts Options) *Cleaner {
 // Round does the work that is due in the partitions. A failure in one partition is
 // logged and does not stop the others.
 func (c *Cleaner) Round(ctx context.Context, partitions []Partition) {
+	// free is the part of MaxStateBytes that no partition's state uses.
 	free, began := c.opts.MaxStateBytes, time.Now()
 	for _, p := range partitions {
 		free -= stateSize(p.Log.State())
@@ -181,6 +186,7 @@ func (c *Cleaner) Round(ctx context.Context, partitions []Partition) {
 		}
 		c.notes[p.ID] = n
 		err := c.clean(ctx, p, n, free+stateSize(before))
+		// If the last round was slow and this one has compacted more records, those had to wait for the cleaner.
 		waited := c.slow && p.Log.State().Clean() > before.Clean()
 		c.report(ctx, p, n, waited, err)
 		free -= stateSize(p.Log.State()) - stateSize(before)
@@ -210,7 +216,7 @@ func (c *Cleaner) clean(ctx context.Context, p Partition, n *notes, available in
 	}
 	if p.Rewriter != nil && (p.Settings().Config.Rewrite || p.Log.State().Base() != (rewrite.Base{})) {
 		n.rewriting = cmp.Or(n.rewriting, new(rewriting))
-		round := rewriteRound{Cleaner: c, rewriting: n.rewriting, p: p, n: n, available: available}
+		round := rewriteRound{Cleaner: c, rewriting: n.rewriting, p: p, passNotes: n, available: available}
 		return round.run(ctx)
 	}
 	deleteErr := c.deleteSegments(ctx, p, &n.reclaim)
@@ -230,7 +236,7 @@ func (c *Cleaner) clean(ctx context.Context, p Partition, n *notes, available in
 func scan(ctx context.Context, log Log, throttle *compaction.Throttle, from, to int64, visit func(Record) bool) error {
 	const step = 64 << 10
 	var (
-		unpaid    int64
+		unpaid    int64 // the bytes that were read, and not yet passed to the throttle
 		throttled error
 	)
 	err := log.Scan(ctx, from, to, func(r Record) bool {

@@ -3,6 +3,7 @@
 // saved as the partition's [State], and readers skip them.
 //
 // As in Kafka, the records that no pass has covered yet are called dirty. A round is one visit to all partitions.
+// A base is the copy of the visible records that a rewrite makes, and its cut is the offset at which it ends.
 //
 // The log itself stays whole. Producer state and leader epochs are derived from it and
 // are not affected. Where the server allows it, the cleaner also deletes leading

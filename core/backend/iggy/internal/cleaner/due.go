@@ -23,11 +23,11 @@ type dirtyPart struct {
 	keptSize int64
 }
 
-// end returns the offset up to which the log should be compacted now. That is the
-// first dirty offset if no pass is due.
+// end returns the offset up to which the log should be compacted now. That is the first dirty offset if no pass
+// is due. done is the result of the last pass, and now is in ms since the epoch.
 //
-// Iggy's segments are not visible to the gateway. The dirty records count as Kafka's
-// active segment until segment.ms or segment.bytes would have closed it.
+// Iggy's segments are not visible to the gateway. The dirty records count as Kafka's active segment until
+// segment.ms or segment.bytes would have closed it.
 func (d *dirtyPart) end(ctx context.Context, p Partition, extent Extent, done header, now int64, throttle *compaction.Throttle) (int64, error) {
 	cfg := p.Settings().Config
 	from := max(done.clean, extent.Start)

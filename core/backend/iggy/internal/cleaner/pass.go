@@ -59,6 +59,7 @@ func (c *Cleaner) compact(ctx context.Context, p Partition, n *notes, old *State
 	expired, pending := done.horizons.expire(now.UnixMilli())
 	end = max(end, from)
 	tombstonesExpire := len(pending) < len(done.horizons)
+	// No dirty records are due, and no tombstone has expired, so only a forced pass runs.
 	if end == from && !tombstonesExpire && !limits.forced {
 		n.backlog = false
 		return old, nil
@@ -81,6 +82,7 @@ func (c *Cleaner) compact(ctx context.Context, p Partition, n *notes, old *State
 	if !cfg.Compact {
 		return old, ErrStale
 	}
+	// If the pass has kept an expired tombstone, the expired horizons stay too, so that a later pass hides it.
 	if run.postponed {
 		pending = done.horizons
 	}
@@ -141,6 +143,7 @@ func (p *pass) index(ctx context.Context) error {
 // not lost if it becomes readable again.
 func (p *pass) sweep(ctx context.Context) error {
 	at := p.extent.Start
+	// Skipping a range takes extra requests, so only a range of more than maxHidden offsets is skipped.
 	maxHidden := max(MaxHidden(p.extent.MeanSize), searchMessages*(p.extent.PerMessage-1))
 	for _, removed := range p.indexed.without(p.keys.Latest()) {
 		if removed.next-removed.first <= maxHidden {
@@ -183,6 +186,7 @@ func (p *pass) sweepRange(ctx context.Context, at, end, maxHidden int64) error {
 func (p *pass) judge(r Record) {
 	verdict := p.keys.Judge(r.Record)
 	expired := verdict == compaction.Tombstone && r.Offset < p.expired
+	// The list of hidden offsets is getting too long. This tombstone can wait until a rewrite has shortened it.
 	if expired && p.limits.rewritten && p.hidden.size() > max(p.limits.stateBytes/2, minStateBytes) {
 		expired = false
 		p.postponed = true

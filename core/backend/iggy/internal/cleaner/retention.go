@@ -17,9 +17,12 @@ const growthShare = 4
 type retained struct {
 	// first is when the record at the log start offset was appended. Its key is that offset.
 	first cached[int64, int64]
-	// limit is the retention.bytes for which the other three hold. The visible records were last measured
-	// up to the offset end, and are measured again once room more bytes follow it. The records from end
-	// up to the offset checked are known to take less than room.
+	// These fields keep evict from measuring the visible records in every round:
+	//
+	//   - limit is the retention.bytes for which the other three hold.
+	//   - end is the offset up to which the visible records were last measured.
+	//   - room is how many bytes must follow end before they are measured again. It is 0 until evict has run.
+	//   - checked is an offset up to which the records after end are known to take less than room.
 	limit, end, room, checked int64
 }
 
@@ -66,6 +69,7 @@ func (r *rewriteRound) evict(ctx context.Context) error {
 		known.room = min(limit, math.MaxInt64-1) + 1
 		known.checked = e.Start
 	}
+	// There is no limit, or the log has not grown since the last check.
 	if limit < 0 || known.checked == e.End {
 		return nil
 	}
@@ -137,7 +141,7 @@ func (r *rewriteRound) visibleBytes(ctx context.Context) (size int64, ok bool, e
 		if from < end {
 			return 0, false, nil
 		}
-		size = r.n.keptBytes
+		size = r.passNotes.keptBytes
 	}
 	rest, err := r.recordBytes(ctx, from)
 	return size + rest, err == nil, err

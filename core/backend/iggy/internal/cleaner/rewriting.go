@@ -15,6 +15,10 @@ import (
 	"github.com/iggykafka/gateway/core/backend/internal/compaction"
 )
 
+// This file runs the round of a partition that is rewritten. Package rewrite has the design and its terms, such
+// as base, cut, roll and measurement. rewrite.Next chooses each step. The code here gathers the facts for that
+// choice, carries the step out, and remembers its result for later rounds.
+
 // Rewriter does the I/O of the steps that package rewrite describes, for one partition.
 type Rewriter interface {
 	// Measure counts the sealed segments. Roll does the same after it has sealed the active segment with filler.
@@ -69,24 +73,36 @@ const (
 
 // rewriting is what the cleaner remembers of a partition that is rewritten, or has a base.
 type rewriting struct {
-	state      *State    // the state that the cleaner last read or saved; the other fields hold only for it
-	segments   *Measured // see rewrite.Facts
-	measured   int64     // see rewrite.Facts
-	recalled   bool      // the measurement of an earlier leader has been looked for
-	collected  bool      // see rewrite.Facts
-	miscounted bool      // the last copy failed with ErrMiscounted, and no pass has followed
-	maxKeys    int       // replaces Options.MaxKeys after a pass has made the state too large, unless it is 0
+	state *State // the state that the cleaner last read or saved; the other fields hold only for it
 
+	// measurement is the count of sealed segments that the rewrite in progress is to delete, or nil. Measure and
+	// Roll set it, and facts can recall an earlier leader's. It becomes nil again in these cases:
+	//
+	//   - Its segments have been deleted (do).
+	//   - The Rewriter reports that it is stale (do and hold).
+	//   - The log has grown, and the measurement is of no more use (rest).
+	//   - Something else has replaced the state (refresh).
+	measurement *Measured
+	// lastMeasuredEnd is the log end offset of this leader's last Measure or Roll, or 0 if a deletion has followed.
+	// It outlasts a discarded measurement, so that the log is not measured again in vain in every round.
+	lastMeasuredEnd int64
+
+	recalled   bool // the measurement of an earlier leader has been looked for
+	collected  bool // the bases that are no longer needed have been deleted since the last copy
+	miscounted bool // the last copy failed with ErrMiscounted, and no pass has followed
+	maxKeys    int  // replaces Options.MaxKeys after a pass has made the state too large, unless it is 0
+
+	// These hold the latest failure of Roll, Copy and Delete, which delays the next attempt at that step.
 	rolling, copying, deleting failure
 	// The last copy that the disk had no room for needed at least leastBytes. It was given up at leastAt.
 	leastBytes int64
 	leastAt    time.Time
 
 	// With these caches, an idle partition causes no requests to Iggy.
-	oldest    cached[int64, int64] // the append time of the log's first message, by its offset
-	afterBase cached[int64, int64] // the append time of the first record after the base, by its offset
-	sizes     cached[sizesKey, sizes]
-	retention retained
+	oldest    cached[int64, int64]    // the append time of the log's first message, by its offset
+	afterBase cached[int64, int64]    // the append time of the first record after the base, by its offset
+	sizes     cached[sizesKey, sizes] // the result of estimate
+	retention retained                // see retention.go
 }
 
 // cached remembers the value of the last key that was asked for.
@@ -127,26 +143,29 @@ func (f *failure) note(err error, now time.Time) {
 	}
 }
 
+// sizesKey is what an estimate of sizes depends on: the state, and the log start offset.
 type sizesKey struct {
 	state *State
 	start int64
 }
 
+// sizes has the bytes that a copy would write (live), and those that it would free (garbage).
 type sizes struct{ live, garbage int64 }
 
 // rewriteRound is one round of a partition that is rewritten, or has a base. It gathers the facts, and carries
 // out the steps that rewrite.Next chooses. It also applies the partition's retention (retention.go).
 type rewriteRound struct {
-	*Cleaner
-	*rewriting
-	p Partition
-	n *notes
+	*Cleaner   // has the options, and runs the passes
+	*rewriting // has what must outlast the round, such as the state and the measurement
+	p          Partition
+	passNotes  *notes // what the cleaner remembers of any partition, such as the result of its last pass
 	// available is what the other partitions leave of Options.MaxStateBytes.
 	available int64
 	extent    Extent // read while rewriting.state was current
 }
 
-// run does all steps that are due.
+// run applies retention.ms (expire), runs a pass if one is due, and applies retention.bytes (evict). A failure
+// of those does not stop the round. It then takes the steps of a rewrite, until one fails or has to wait.
 func (r *rewriteRound) run(ctx context.Context) error {
 	if err := r.refresh(ctx); err != nil {
 		return err
@@ -177,8 +196,8 @@ func (r *rewriteRound) run(ctx context.Context) error {
 func (r *rewriteRound) refresh(ctx context.Context) (err error) {
 	if state := r.p.Log.State(); state != r.state {
 		*r.rewriting = rewriting{state: state}
-		r.n.dirty = dirtyPart{}
-		r.n.keptBytes = 0
+		r.passNotes.dirty = dirtyPart{}
+		r.passNotes.keptBytes = 0
 	}
 	r.extent, err = r.p.Log.Extent(ctx)
 	if err == nil && r.p.Log.State() != r.state { // reading the extent has adopted a base
@@ -194,11 +213,13 @@ func (r *rewriteRound) crowded() bool {
 	return r.enabled() && size > minStateBytes && (size >= maxStateBytes/2 || r.available-size < r.opts.MaxStateBytes/2)
 }
 
+// enabled reports whether the topic is to be rewritten, and the cleaner may delete its segments.
 func (r *rewriteRound) enabled() bool {
 	s := r.p.Settings()
 	return s.Config.Rewrite && s.SegmentSize > 0
 }
 
+// facts gathers the input of rewrite.Next.
 func (r *rewriteRound) facts(ctx context.Context) (f rewrite.Facts, err error) {
 	if err := r.refresh(ctx); err != nil {
 		return f, err
@@ -216,26 +237,27 @@ func (r *rewriteRound) facts(ctx context.Context) (f rewrite.Facts, err error) {
 		Counted:     r.state.Start() == e.Start && !r.miscounted,
 		Crowded:     r.crowded(),
 		Blocked:     r.deleting.pending(now) != nil,
-		Measured:    r.measured,
+		Measured:    r.lastMeasuredEnd,
 		Collected:   r.collected,
 	}
 	if !f.Enabled {
 		return f, nil
 	}
 	if !r.recalled {
-		if r.segments, err = r.p.Rewriter.Recall(ctx); err != nil {
+		if r.measurement, err = r.p.Rewriter.Recall(ctx); err != nil {
 			return f, err
 		}
 		r.recalled = true
 	}
-	if r.segments != nil {
-		f.Segments = new(r.segments.At(e.End))
+	if r.measurement != nil {
+		f.Segments = new(r.measurement.At(e.End))
 		if f.Clean < f.Segments.End {
 			if f.Cleanable, err = cleanable(ctx, r.p, e, now.UnixMilli()); err != nil {
 				return f, err
 			}
 		}
 	}
+	// The deadline matters only if max.compaction.lag.ms is set, and there may be a record to erase.
 	if lag := settings.Config.MaxCompactionLagMs; lag < math.MaxInt64 && f.Removed() > 0 {
 		if err := r.checkDeadline(ctx, &f, now.UnixMilli()-lag); err != nil {
 			return f, err
@@ -272,6 +294,7 @@ func (r *rewriteRound) estimate(ctx context.Context, end int64) (sizes, error) {
 	if base := r.state.Base(); base.Exists() {
 		first = base.Start
 	}
+	// No stored record is hidden or lies before the log start offset, so a copy would free nothing.
 	if hidden == 0 && e.Start <= first {
 		return sizes{}, nil
 	}
@@ -280,7 +303,7 @@ func (r *rewriteRound) estimate(ctx context.Context, end int64) (sizes, error) {
 	if err == nil && e.Start > first {
 		retained, err = r.p.Log.Size(ctx, e.Start, end, math.MaxInt64, r.throttle())
 	}
-	live := r.n.keptBytes
+	live := r.passNotes.keptBytes
 	if live == 0 {
 		// An earlier leader has made the last pass, so only the numbers of kept and hidden records are known.
 		kept := float64(r.state.Kept())
@@ -309,17 +332,18 @@ func (r *rewriteRound) do(ctx context.Context, step rewrite.Step, f rewrite.Fact
 	case rewrite.Pass:
 		err = r.pass(ctx, true)
 	case rewrite.Copy:
-		estimate := cmp.Or(f.Live, r.n.keptBytes, f.Base.Bytes)
+		estimate := cmp.Or(f.Live, r.passNotes.keptBytes, f.Base.Bytes)
 		if r.opts.Now().Sub(r.leastAt) < sizeMemory {
 			estimate = max(estimate, r.leastBytes)
 		}
 		err = r.write(ctx, &r.copying, estimate, func() error { return r.copy(ctx, estimate) })
 	case rewrite.Delete:
-		err = r.p.Rewriter.Delete(ctx, r.state, *r.segments)
+		err = r.p.Rewriter.Delete(ctx, r.state, *r.measurement)
 		r.deleting.note(err, r.opts.Now())
+		// Either the segments are gone, or the log has changed. In both cases the measurement no longer holds.
 		if err == nil || errors.Is(err, ErrStale) {
-			r.segments = nil
-			r.measured = 0
+			r.measurement = nil
+			r.lastMeasuredEnd = 0
 			r.oldest.valid = false
 		} else if r.deleting.err != nil {
 			return nil // the other steps go on
@@ -351,7 +375,7 @@ func (r *rewriteRound) write(ctx context.Context, last *failure, bytes int64, st
 // keep makes the result of Measure or Roll the measurement in use, unless that step has failed.
 func (r *rewriteRound) keep(m Measured, err error) error {
 	if err == nil {
-		r.segments, r.measured = &m, m.End
+		r.measurement, r.lastMeasuredEnd = &m, m.End
 	}
 	return err
 }
@@ -359,18 +383,19 @@ func (r *rewriteRound) keep(m Measured, err error) error {
 // hold ends a round in which a rewrite has to wait for min.compaction.lag.ms or an open transaction. The first
 // time, it stores the measurement. Later, it returns errOverdue if the lag can no longer be the reason.
 func (r *rewriteRound) hold(ctx context.Context, f rewrite.Facts) error {
-	if r.segments.Appended == 0 {
-		m, err := r.p.Rewriter.Remember(ctx, *r.segments)
-		r.segments = &m
+	// Appended is 0 until the measurement is stored.
+	if r.measurement.Appended == 0 {
+		m, err := r.p.Rewriter.Remember(ctx, *r.measurement)
+		r.measurement = &m
 		if errors.Is(err, ErrStale) {
-			r.segments = nil
+			r.measurement = nil
 		}
 		return err
 	}
 	if !f.Late {
 		return nil
 	}
-	ageBeyondAllowance := r.opts.Now().Add(-holdAllowance).UnixMilli() - r.segments.Appended
+	ageBeyondAllowance := r.opts.Now().Add(-holdAllowance).UnixMilli() - r.measurement.Appended
 	if ageBeyondAllowance > r.p.Settings().Config.MinCompactionLagMs {
 		return errOverdue
 	}
@@ -385,7 +410,7 @@ func (r *rewriteRound) rest(ctx context.Context, f rewrite.Facts) error {
 		copied := s.End <= f.Base.Cut
 		stillNeeded := s.Rolled || copied || f.Wasteful() || f.Late
 		if s.Sealed == 0 || !stillNeeded {
-			r.segments = nil
+			r.measurement = nil
 		}
 	}
 	if !f.Enabled && !f.Base.Exists() && f.Base != (rewrite.Base{}) { // the dropped base has been collected, so its name can go
@@ -394,6 +419,7 @@ func (r *rewriteRound) rest(ctx context.Context, f rewrite.Facts) error {
 	return nil
 }
 
+// save stores the next state. It also notes it as the cleaner's own, so that refresh keeps the other notes.
 func (r *rewriteRound) save(ctx context.Context, next *State) error {
 	err := r.p.Log.SaveState(ctx, r.state, next)
 	if err == nil {
@@ -412,7 +438,7 @@ func (r *rewriteRound) pass(ctx context.Context, forced bool) error {
 	}
 	for {
 		limits.keys = cmp.Or(r.maxKeys, r.opts.MaxKeys)
-		next, err := r.compact(ctx, r.p, r.n, r.state, r.extent, limits)
+		next, err := r.compact(ctx, r.p, r.passNotes, r.state, r.extent, limits)
 		if errors.Is(err, errStateTooLarge) && limits.rewritten && limits.keys > 1 {
 			r.maxKeys = limits.keys / 2
 			continue
@@ -444,7 +470,7 @@ func (r *rewriteRound) copy(ctx context.Context, estimate int64) error {
 	if err := r.save(ctx, next); err != nil {
 		return err
 	}
-	r.n.keptBytes = base.Bytes
+	r.passNotes.keptBytes = base.Bytes
 	r.leastBytes = 0
 	r.opts.Log.Debug("rewritten", zap.String("topic", r.p.Topic), zap.Int32("partition", r.p.ID.Index),
 		zap.Stringer("base", base.Name), zap.Int64("records", base.Records), zap.Int64("bytes", base.Bytes))

@@ -32,6 +32,7 @@ type State struct {
 	hidden  int64 // number of hidden offsets
 }
 
+// header is the part of a State that says how far compaction has come.
 type header struct {
 	start    int64 // log start offset when the state was built
 	clean    int64 // the log is compacted before this offset
@@ -180,6 +181,7 @@ func (s *State) rewritten(base rewrite.Base) (*State, error) {
 // log that ends before it.
 func (s *State) ReachedOffset() int64 { return max(s.End(), s.progress().clean) }
 
+// progress returns the state's header, or the zero value for a nil State.
 func (s *State) progress() header {
 	if s == nil {
 		return header{}

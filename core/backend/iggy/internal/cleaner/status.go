@@ -81,6 +81,8 @@ func (c *Cleaner) report(ctx context.Context, p Partition, n *notes, waited bool
 	}
 }
 
+// logFailure logs the error of a partition's round, except for the errors that are expected during a shutdown,
+// an outage, or a change of the log or its topic.
 func (c *Cleaner) logFailure(ctx context.Context, p Partition, err error) {
 	fields := []zap.Field{zap.String("topic", p.Topic), zap.Int32("partition", p.ID.Index), zap.Error(err)}
 	switch {

@@ -29,9 +29,11 @@ type stretches struct {
 
 // add notes a record that has been indexed. Offsets must ascend.
 func (s *stretches) add(r Record) {
+	// A record without a key is never superseded, so unless it is aborted, it cannot be part of a stretch.
 	if r.Key == nil && r.Outcome != compaction.Aborted {
 		return
 	}
+	// After a gap, the growing stretch is given up, and a new one begins.
 	if r.Offset != s.last.next {
 		s.last.first, s.bytes = r.Offset, 0
 	}

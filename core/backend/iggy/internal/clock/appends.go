@@ -6,7 +6,8 @@ import (
 	"sync"
 )
 
-// To bound its memory, Appends thins its marks out. They are at least minMarkGap ms apart, and an older mark is
+// Appends notes sends as marks, and thins those out to bound its memory.
+// Marks are at least minMarkGap ms apart, and an older mark is
 // kept only if the gap before it is at least its age divided by markShare. A month takes fewer than 150 marks.
 const (
 	minMarkGap = 1000
@@ -28,6 +29,7 @@ type mark struct{ offset, ms int64 }
 func (a *Appends) Add(offset, ms int64) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
+	// Skip a send that soon follows the last mark, unless its offset shows that the log was truncated.
 	if n := len(a.marks); n > 0 && offset > a.marks[n-1].offset && ms-a.marks[n-1].ms < minMarkGap {
 		return
 	}

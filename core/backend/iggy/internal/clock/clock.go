@@ -6,6 +6,10 @@ import (
 	"time"
 )
 
+// This file estimates the server's time from the journal's last write. Three clocks are involved: that of the
+// gateway that sent the write (Write.Sent), the server's (Write.Appended), and this gateway's own (Clock.now).
+// The first and the last are the same clock if this gateway holds the journal.
+
 const (
 	// Interval is the time between two calls of Sync, and the longest between two journal writes.
 	Interval = 5 * time.Second
@@ -55,14 +59,21 @@ func (c *Clock) Sync(ctx context.Context) error {
 		c.synced = began
 	}
 	if now := c.now(); !w.Appended.Equal(c.write.Appended) || !w.Sent.Equal(c.write.Sent) {
-		// By our clock, the append happened at some moment between the send and now. Choose the moment that
-		// implies the least skew, so that clocks that agree get none. If the send seems much older than the
-		// previous Sync, the writer's clock is not ours, so choose now. Records then seem up to an Interval
-		// younger than they are, but never older.
+		// This is a new write. age is how long ago it was appended, which has to be estimated.
+		//
+		// The append came after the send, so age lies between 0 and now-Sent. Within that range, choose the value that
+		// is closest to now-Appended, which would be right if the clocks agreed. Say that it is 12:00:10, and the write
+		// was sent at 12:00:07. If the server has stamped it 12:00:08, age is 2 s, and there is no skew. If it has
+		// stamped it 11:59:00, age is 3 s, and the server is 67 s behind.
+		//
+		// That needs a Sent that fits our clock. A new write was sent around the previous Sync or later. If it seems
+		// over an Interval older, its writer's clock differs from ours, and age stays 0. Records then seem up to an
+		// Interval younger than they are, but never older.
 		var age time.Duration
 		if w.Sent.After(c.synced.Add(-Interval)) {
 			age = max(0, min(now.Sub(w.Sent), now.Sub(w.Appended)))
 		}
+		// at is zero at the first write, when there is no earlier one to compare with.
 		c.running = !c.at.IsZero() && w.Appended.Sub(c.write.Appended) >= w.Sent.Sub(c.write.Sent)/stalledShare
 		c.write, c.at = w, now.Add(-age)
 	}
@@ -77,6 +88,7 @@ func (c *Clock) ServerAhead() time.Duration {
 	return c.skew()
 }
 
+// skew is ServerAhead for a caller that holds mu. It is 0 until Sync has seen a write.
 func (c *Clock) skew() time.Duration {
 	if c.at.IsZero() {
 		return 0
@@ -109,6 +121,9 @@ func (c *Clock) Precedes(appended uint64, moment time.Time) bool {
 }
 
 // before converts a moment into the server's time in µs, and subtracts a margin for the error of the estimate.
+//
+// The result is the server's present time, less the time that has passed since moment. moment is a reading of
+// time.Now, and not of c.now, which can be replaced. So time.Since measures that time.
 func (c *Clock) before(moment time.Time) uint64 {
 	return uint64(c.now().Add(c.ServerAhead() - time.Since(moment) - negligible).UnixMicro()) // #nosec G115 -- after 1970
 }

@@ -72,6 +72,7 @@ func (a *assigner) run(ctx context.Context) {
 	}
 }
 
+// setTopics is Controller.SetTopics. It does nothing if a round has already finished with the same counts.
 func (a *assigner) setTopics(ctx context.Context, counts map[uuid.UUID]int32) error {
 	if last := a.counts.Load(); last == a.assigned.Load() && maps.Equal(*last, counts) {
 		return nil
@@ -99,6 +100,7 @@ func (a *assigner) round(ctx context.Context) error {
 			a.assigned.Store(counts)
 			return errors.Join(a.sweep(ctx), a.tidyPins(ctx))
 		}
+		// Planning again helps only if the plan was outdated, and the feed has got further commits since.
 		if !errors.Is(err, errOutdated) || a.feed.end() == position {
 			return err
 		}
@@ -124,9 +126,9 @@ func (a *assigner) take(ctx context.Context, steps []step) error {
 		}
 		for _, s := range batch {
 			switch {
-			case s.to == uuid.Nil:
+			case s.to == uuid.Nil: // a release
 				releasing++
-			case s.from.Term == 0:
+			case s.from.Term == 0: // it has never been assigned
 				added++
 			default:
 				moved++
@@ -153,9 +155,9 @@ func (a *assigner) decide(steps []step) ([]journal.Change, error) {
 		switch {
 		case next != s.from || !a.topics.exists(s.partition.Topic):
 			return nil, errOutdated
-		case s.to == uuid.Nil:
+		case s.to == uuid.Nil: // a release
 			next.Releasing = true
-		case hasLeader || !members[s.to].Eligible():
+		case hasLeader || !members[s.to].Eligible(): // the partition is not free, or its new leader cannot take it
 			return nil, errOutdated
 		default:
 			// A new partition starts at the highest leader epoch so far, because clients may remember the epochs of a

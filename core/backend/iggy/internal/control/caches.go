@@ -10,9 +10,9 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/control/protocol"
 )
 
-// sync handles protocol.Sync.
 // This file handles the calls with which members keep their caches of the journal up to date.
 
+// sync handles protocol.Sync.
 func (c *Controller) sync(ctx context.Context, h protocol.Header) (protocol.Position, error) {
 	if _, err := c.caller(h); err != nil {
 		return 0, err
@@ -42,7 +42,7 @@ func (c *Controller) snapshot(ctx context.Context, r protocol.SnapshotRequest) (
 		return page, err
 	}
 	err = c.sessions.with(r.Incarnation, func(s *session) error {
-		if r.From == "" {
+		if r.From == "" { // the first page
 			s.snapshot, s.snapshotAt = c.feed.latest()
 		} else if s.snapshot == nil || s.snapshotAt != r.Position {
 			return protocol.ErrBehind

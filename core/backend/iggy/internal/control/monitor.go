@@ -80,7 +80,8 @@ func (c *Controller) tick(ctx context.Context, m protocol.Member, stalled bool) 
 	}
 }
 
-// check probes a member, and passes the finding to its monitor.
+// check probes a member, and passes the finding to the member's lease.Monitor. It then wakes the loop in
+// monitor.
 func (c *Controller) check(ctx context.Context, m protocol.Member, connections []string) {
 	err := c.probe(ctx, m)
 	found := c.diagnose(ctx, err, connections)

@@ -58,7 +58,7 @@ type planner struct {
 func (p *planner) plan(counts map[uuid.UUID]int32) ([]step, protocol.Position) {
 	view, position := p.feed.latest()
 	p.catchUp(position, counts)
-	if p.open != nil && !p.skewed {
+	if p.open != nil && !p.skewed { // first try to place only the open topics
 		if steps, even := p.place(view, false); even {
 			return steps, position
 		}
@@ -82,11 +82,11 @@ func (p *planner) catchUp(position protocol.Position, counts map[uuid.UUID]int32
 		p.open = nil
 	}
 	for _, c := range commits.Changes {
-		if partition, ok := metastore.SplitTopicKey(c.Key); ok && protocol.IsLeadership(c.Key) {
+		if partition, ok := metastore.SplitTopicKey(c.Key); ok && protocol.IsLeadership(c.Key) { // an assignment or a pin
 			p.reopen(partition.Topic)
-		} else if protocol.IsLeadership(c.Key) {
+		} else if protocol.IsLeadership(c.Key) { // a member
 			p.open = nil
-		} else if id := entryID(c.Journal()); id != uuid.Nil {
+		} else if id := entryID(c.Journal()); id != uuid.Nil { // a topic's entry
 			p.reopen(id)
 		}
 	}
@@ -98,6 +98,8 @@ func (p *planner) catchUp(position protocol.Position, counts map[uuid.UUID]int32
 	p.position, p.counts = position, counts
 }
 
+// reopen opens a topic, and takes its partitions out of the settled load. It does nothing if all topics are to
+// be opened.
 func (p *planner) reopen(id uuid.UUID) {
 	if p.open == nil {
 		return

@@ -39,7 +39,7 @@ type Guard struct {
 
 	log           *zap.Logger
 	tasks         *tasks.Group
-	topicsUnsaved atomic.Bool
+	topicsUnsaved atomic.Bool // the server has failed to save a topic change, and has not restarted since
 
 	mu        sync.Mutex
 	suspended map[backend.Partition]bool
@@ -60,6 +60,7 @@ func (g *Guard) Failed() bool {
 // TopicsUnsaved reports whether the server has failed to save a topic change.
 func (g *Guard) TopicsUnsaved() bool { return g.topicsUnsaved.Load() }
 
+// allStopped reports whether a failure stops the writes to all partitions.
 func (g *Guard) allStopped() bool {
 	return g.topicsUnsaved.Load() || g.JournalUnsaved.Load() || g.ControllerUnsaved.Load()
 }
@@ -121,6 +122,7 @@ func restarted(ctx context.Context, server driver.Driver, run string, old []stri
 		return false
 	}
 	now, err := driver.RunID(ctx, server)
+	// If the server reports no run ID, the closed connections are the only evidence, and have to do.
 	return err == nil && (now == "" || now != run)
 }
 

@@ -65,6 +65,7 @@ func (t *Topics) set(topic uuid.UUID, epoch int32) {
 // internal stream that was in use before.
 func (t *Topics) Begin(ctx context.Context, meta *metastore.Store, now time.Time, topics []uuid.UUID) error {
 	stored, err := Stored(meta)
+	// Without topics and without a stored epoch, the journal shows no epoch that has to be exceeded.
 	if err != nil || len(topics) == 0 && stored == 0 {
 		return err
 	}

@@ -69,6 +69,7 @@ func (h History) End(epoch int32, bounds backend.Bounds) backend.EpochEnd {
 		}
 		found.Epoch = e.Epoch
 	}
+	// The epoch is undefined, or the log no longer has a record of it or of an earlier one.
 	if epoch < 0 || found.Offset <= bounds.Start {
 		return backend.EpochEnd{Epoch: epoch, Offset: bounds.Start}
 	}

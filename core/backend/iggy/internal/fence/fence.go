@@ -19,11 +19,11 @@ type Epoch uint64
 // Term issues the epochs of one writer: of a gateway while it holds the journal or, with several active gateways, while
 // it leads a partition. It is safe for concurrent use.
 type Term struct {
-	journal uint64 // identifies the journal in messages; a hash of the cluster ID
-	first   Epoch
+	journal uint64        // identifies the journal in messages; a hash of the cluster ID
+	first   Epoch         // see First
 	issued  atomic.Uint32 // how often Next has been called
-	fences  bool
-	stamps  bool
+	fences  bool          // see Fences
+	stamps  bool          // see NewTerm
 }
 
 // NewTerm returns a term of the journal that has the given cluster ID. number must be above those of all earlier terms.
@@ -112,6 +112,7 @@ func (f Filter) writer(of Fence) message.Writer {
 
 // IsLateWrite reports whether a polled message is a late write.
 func (f Filter) IsLateWrite(m *message.Message) bool {
+	// Of the fences at or before the message, the last has the highest epoch, and so decides.
 	n := f.count(message.PositionOf(m))
 	return n > 0 && message.WrittenBefore(m, f.writer(f.List[n-1]))
 }

@@ -126,6 +126,7 @@ func (g guard) Poll(ctx context.Context, t driver.Topic, partition uint32, from 
 	} else {
 		err = poll(ctx)
 	}
+	// An error that says that a message is unreadable also describes the log, so it needs the check too.
 	if err != nil && !driver.Unreadable(err) {
 		return polled, err
 	}

@@ -35,7 +35,7 @@ func Usable(d time.Duration) time.Duration { return d - d/10 }
 type Lease struct {
 	// duration is how long a grant lasts. usual is the grace while writes are fast.
 	duration, usual    time.Duration
-	grace              atomic.Int64 // the grace in use, as a time.Duration
+	grace              atomic.Int64 // the grace in use, as a time.Duration; longer than usual while writes are slow
 	granted, confirmed moment       // the times of the latest grant and the latest confirmation
 	advanced           tasks.Signal // notified at each confirmation
 }
@@ -102,6 +102,8 @@ func (l *Lease) Await(ctx context.Context, ended <-chan struct{}) error {
 	backend.Waiting(ctx)
 	for called := time.Now(); ; {
 		advanced, last := l.advanced.Next(), l.confirmed.load()
+		// A confirmation from after the call's beginning is enough, even if it has arrived so late that its grace is
+		// over.
 		if l.Confirmed() || last.After(called) {
 			return nil
 		}

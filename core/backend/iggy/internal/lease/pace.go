@@ -44,8 +44,10 @@ func (p *Pace) Recurring(now time.Time) time.Duration {
 	return second
 }
 
-// Expected returns the duration to plan for. That is the duration of the last write, unless slow writes recur: then it
-// is at least Recurring, or the slowest write of the given period if that was faster.
+// Expected returns how long the next write will probably take. That is the longer of two durations:
+//
+//   - That of the last write.
+//   - That of the slowest write within period, but at most Recurring, so that a single slow write does not count.
 func (p *Pace) Expected(now time.Time, period time.Duration) time.Duration {
 	recent, _ := p.slowest(now, period)
 	return max(p.last, min(recent, p.Recurring(now)))

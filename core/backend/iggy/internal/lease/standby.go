@@ -149,7 +149,7 @@ func (s *Standby) decide() StandbyAction {
 	leaseOver := !hasGrace && s.length >= o.Duration // such an owner acts for the whole duration
 	vacant := o.Stopped || crashed || leaseNearlyOver || leaseOver
 	switch {
-	case vacant && !s.polled.Before(s.leasedUntil):
+	case vacant && !s.polled.Before(s.leasedUntil): // leasedUntil is zero unless a poll was Truncated
 		return s.claimOrYield()
 	case graceOver && !s.checking && !s.gone:
 		s.checking = true

@@ -27,6 +27,7 @@ type client struct {
 	cache   *cache
 }
 
+// header returns the header of a call to a controller. It has no sequence number; writer.next adds one.
 func (c *client) header(to *controller) protocol.Header {
 	h := c.self
 	h.Controller = to.id
@@ -131,6 +132,8 @@ func (c *client) pause(ctx context.Context) error {
 	return c.lease.check()
 }
 
+// retriable reports whether a call to the controller may succeed if it is repeated. One that was refused
+// because this member does not lead a partition will not.
 func retriable(err error) bool {
 	return (errors.Is(err, backend.ErrUnavailable) || errors.Is(err, backend.ErrOutcomeUnknown)) && !errors.Is(err, backend.ErrNotLeader)
 }

@@ -49,6 +49,7 @@ func (m *Member) advance(ctx context.Context) error {
 	switch {
 	case errors.Is(err, protocol.ErrBehind):
 		return m.loadSnapshot(ctx, to)
+	// The call has failed, or its wait has ended without a new commit.
 	case err != nil || response.Position == at.position:
 		return err
 	}
@@ -101,6 +102,7 @@ func (m *Member) keepLease(ctx context.Context) {
 		if m.lease.promoted() || m.lease.check() != nil {
 			return
 		}
+		// The wait begins anew after a grant and with each new controller, and does not count while there is none.
 		if to := m.client.source(); to != asked || to == nil {
 			asked, waitingSince = to, time.Now()
 		}

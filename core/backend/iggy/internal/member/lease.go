@@ -60,6 +60,7 @@ func newLease(duration, grace time.Duration, log *zap.Logger) *lease {
 	return l
 }
 
+// begun reports whether the member has ever had a grant.
 func (l *lease) begun() bool { return !l.Granted().IsZero() }
 
 // current returns nil if no other gateway can have been given the member's partitions yet. It may wait for a
@@ -73,6 +74,7 @@ func (l *lease) current(ctx context.Context) (err error) {
 	if own == nil && l.lapsed() {
 		err = leases.ErrUnconfirmed
 	}
+	// The end of the lease overrides any other result. Otherwise err decides, unless the member is promoted.
 	if ended := l.check(); ended != nil || own == nil {
 		return cmp.Or(ended, err)
 	}
@@ -145,6 +147,7 @@ func (l *lease) promote(own metastore.Journal) {
 
 func (l *lease) promoted() bool { return l.own.Load() != nil }
 
+// end ends the lease for good. Only the first reason counts.
 func (l *lease) end(reason error) {
 	l.ending.Do(func() {
 		l.cancel(fmt.Errorf("%w: the gateway's lease has ended: %v", backend.ErrUnavailable, reason))

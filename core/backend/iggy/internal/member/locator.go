@@ -73,6 +73,7 @@ func (l *locator) promote(incarnation uuid.UUID, address string) { l.set(incarna
 func (l *locator) set(id uuid.UUID, address string, promoted bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+	// Nothing changes after this gateway's promotion, or if the holder is already known.
 	if l.promoted || l.latest != nil && l.latest.id == id {
 		return
 	}

@@ -77,8 +77,8 @@ type Member struct {
 	cache     *cache
 	client    *client
 	writer    *writer
-	failures  failures
-	exclusion *exclusion
+	failures  failures   // logs why the member gets no lease
+	exclusion *exclusion // notices that it cannot join
 	// connections is Deps.Connections.
 	connections func() []string
 }
@@ -152,6 +152,7 @@ func (m *Member) Join(ctx context.Context, former leases.Predecessors) error {
 	return nil
 }
 
+// tryJoin makes one attempt to get a lease from a controller, and to load the cache from it. to may be nil.
 func (m *Member) tryJoin(ctx context.Context, to *controller, former leases.Predecessors) error {
 	if to == nil || !m.client.locator.following() {
 		return errNoController
@@ -226,6 +227,8 @@ func (m *Member) RaiseEpoch(ctx context.Context, p backend.Partition, above int3
 	return m.changePartitions(ctx, protocol.RaiseEpoch, map[backend.Partition]uint32{p: a.Term}, above)
 }
 
+// changePartitions calls Released or RaiseEpoch for the partitions that the member leads in the given terms.
+// Only RaiseEpoch uses above.
 func (m *Member) changePartitions(ctx context.Context, method peer.Method[protocol.PartitionsRequest, protocol.Position], terms map[backend.Partition]uint32, above int32) error {
 	return callUntilApplied(ctx, m.writer, method, func(h protocol.Header) protocol.PartitionsRequest {
 		return protocol.PartitionsRequest{Header: h, Terms: terms, Above: above}

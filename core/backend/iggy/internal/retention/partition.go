@@ -9,7 +9,7 @@ import (
 // partition is what the enforcer remembers of a log, so that it can tell without I/O
 // whether there is anything to do.
 type partition struct {
-	usage Usage
+	usage Usage // the server's last report
 	// oldest is the append time of the first visible message, if hasOldest is set. It may
 	// be the time of an earlier message, which only makes the next check come sooner.
 	oldest    int64
@@ -18,7 +18,7 @@ type partition struct {
 	emptyAt int64
 	// start is the last Log.KnownStart.
 	start int64
-	sizes sizes
+	sizes sizes // finds the start for retention.bytes
 	// rest keeps retention.ms from moving the start again too soon.
 	rest rest
 	// oversized is set while retention.bytes may have work to do.
@@ -68,6 +68,7 @@ func (p *partition) mayHaveExpired(limits Limits, now int64) bool {
 	if p.hasOldest {
 		return limits.Ms >= 0 && now-p.oldest > limits.Ms
 	}
+	// The age is unknown, so check unless nothing has been appended since the log was found empty.
 	return limits.Ms >= 0 && p.usage.End > p.emptyAt
 }
 
@@ -78,6 +79,7 @@ func (p *partition) enforce(ctx context.Context, log Log, limits Limits, now int
 		return err
 	}
 	p.follow(log)
+	// settled is false if a later round may find a higher start for retention.bytes, even without new messages.
 	start, settled := bounds.Start, true
 	if p.oversized {
 		if start, settled, err = p.sizes.start(ctx, log, bounds, limits.Bytes, budget); err != nil {
@@ -103,6 +105,7 @@ func (p *partition) enforce(ctx context.Context, log Log, limits Limits, now int
 	if bySize > bounds.Start {
 		log.Evicted(ctx, bySize)
 	}
+	// retention.ms has moved the start.
 	if start > bySize {
 		p.rest = newRest(now, limits.Ms)
 	}

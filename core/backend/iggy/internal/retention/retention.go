@@ -103,6 +103,7 @@ func (e *Enforcer) Round(ctx context.Context, topics []Topic) {
 	known := e.topics
 	e.topics = make(map[uuid.UUID]*topic, len(topics))
 	for _, t := range topics {
+		// Skip a topic without limits, and an empty one.
 		if t.Limits.Ms < 0 && t.Limits.Bytes < 0 || t.Messages == 0 {
 			continue
 		}
@@ -147,6 +148,8 @@ func (s *topic) refresh(ctx context.Context, t Topic) error {
 	return nil
 }
 
+// report logs a failure, except for those that are expected during a shutdown, an outage, or a change of the
+// log or its topic.
 func (e *Enforcer) report(ctx context.Context, t Topic, err error) {
 	if err == nil || ctx.Err() != nil || errors.Is(err, backend.ErrUnknownTopic) || errors.Is(err, backend.ErrUnavailable) ||
 		errors.Is(err, backend.ErrOffsetOutOfRange) {

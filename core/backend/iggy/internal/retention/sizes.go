@@ -45,6 +45,8 @@ func (s *sizes) grow(before, after Usage, limit int64) {
 	}
 	added := span{first: before.End, next: after.End, bytes: after.Bytes - before.Bytes}
 	hasLostMessages := after.Messages-before.Messages != after.End-before.End || added.bytes <= 0
+	// The first report, for which before is zero, gives the size of all that is stored, whatever was deleted
+	// earlier. Between later reports, a deletion makes the difference of the sizes useless.
 	if before.End > 0 && hasLostMessages {
 		added.bytes, added.unknown = 0, true
 	}
@@ -78,6 +80,8 @@ func (s *sizes) start(ctx context.Context, log Log, bounds backend.Bounds, limit
 		return bounds.End, true, nil
 	}
 	s.spans = slices.DeleteFunc(s.spans, func(p span) bool { return p.next <= bounds.Start })
+	// Either no span is left above the start, or the spans reach beyond the log's known end. In the second case, a
+	// later round tries again.
 	if len(s.spans) == 0 || s.spans[len(s.spans)-1].next > bounds.End {
 		return bounds.Start, len(s.spans) == 0, nil
 	}

@@ -1,5 +1,19 @@
 package rewrite
 
+// This file chooses the next step of a rewrite. Its rules compare several offsets, so here is an example. A log
+// ends at 1000, and an earlier rewrite has copied it up to 400:
+//
+//   - Start is 100: clients see the records from there on.
+//   - Base.Erased is 380: the last record that a copy has left out was at 379.
+//   - Stored is 300: Iggy has deleted the log's segments before that offset.
+//   - Base.Cut is 400: readers use the base below it, so the log's records from 300 to 399 only waste space.
+//   - Hidden is 650: the last record that a pass has hidden since the copy is at 649.
+//   - Clean is 700: the last pass has ended there.
+//   - Segments.End and Measured are 900: the log ended there when its sealed segments were counted.
+//
+// Those segments can be deleted once a pass has moved Clean to at least 900, and a copy has moved Base.Cut
+// there.
+
 // Step is what to do next with a partition.
 type Step string
 
@@ -31,11 +45,11 @@ type Segments struct {
 	Kept bool
 }
 
-// At returns the measurement that applies now that the log ends at end.
+// At returns the measurement that applies now that the log ends at end. That is s, except in one case.
 //
-// A kept segment can be deleted once the base covers a record after it, which takes another copy. So if
-// no other segment is left to delete, and such a record has arrived, At returns a measurement that asks
-// for that copy.
+// Say that the log was measured at the end 900, and that its only sealed segment is kept, so Sealed is 0. That
+// segment can be deleted once the base covers a record after it. So when record 900 has arrived, At returns a
+// measurement of one segment with the end 901, which asks for a copy that includes that record.
 func (s Segments) At(end int64) Segments {
 	if s.Kept && s.Sealed == 0 && end > s.End {
 		return Segments{Sealed: 1, End: s.End + 1}
@@ -83,8 +97,9 @@ type Facts struct {
 	Collected bool
 }
 
-// Removed returns the offset after the last record that consumers no longer get. That includes the records
-// before the log start offset, because a later record may have superseded one of them too.
+// Removed returns the offset after the last record that consumers no longer get: one that a pass has hidden,
+// that a copy has left out, or that lies before the log start offset. The last kind counts because a later
+// record may have superseded such a record too.
 func (f Facts) Removed() int64 { return max(f.Hidden, f.Base.Erased, f.Start) }
 
 // Wasteful reports whether a copy would free at least as many bytes as it writes.
@@ -105,9 +120,12 @@ func (f Facts) Wasteful() bool {
 	return hasStrandedSegments && theyOutweighTheBase
 }
 
-// unmeasured reports whether the log still stores records below the cut, and a new measurement could lead
-// to their deletion. That holds if this leader has not measured the log since the copy. Otherwise, deleting
-// them takes another copy, so a later pass must have found enough garbage to pay for one.
+// unmeasured reports whether the log still stores records below the cut, and a new measurement could lead to
+// their deletion. There are two cases:
+//
+//   - This leader has not measured the log since the copy. The base may already cover the sealed segments.
+//   - It has, so deleting those records takes another copy. That is worth it if a pass has gone beyond the last
+//     measurement, and the copy would free at least as many bytes as it writes, and more than none.
 func (f Facts) unmeasured() bool {
 	if f.Stored >= f.Base.Cut {
 		return false
@@ -136,6 +154,7 @@ func Next(f Facts) Step {
 		return Delete
 	case !f.Collected:
 		return Collect
+	// The topic is no longer rewritten, and all records of its base lie before the log start offset.
 	case !f.Enabled && f.Base.Exists() && f.Start >= f.Base.Cut:
 		return Drop
 	case !f.Enabled:
