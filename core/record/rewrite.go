@@ -43,7 +43,12 @@ type Rewriter struct {
 	out   []byte
 	build Builder
 
-	bufferCost   int64 // what is reserved for the fields above
+	// These fields account for memory. The total that Reserve gets is bufferCost, plus the memory of a decoder or
+	// an encoder while one is in use. There are two modes:
+	//
+	//   - Without SharedBudget, each batch starts from 0, and Reserve is called only for a total above reported.
+	//   - With SharedBudget, bufferCost lasts until Trim frees the buffers, and Reserve also gets a lower total.
+	bufferCost   int64 // what is reserved for plain, out and build
 	reported     int64 // the latest total for the current batch
 	readCost     int64 // what the current batch needs for plain
 	reservedSize int   // the size that the new batch may reach without more memory
@@ -119,7 +124,8 @@ func (w *Rewriter) reserve(buffers, codec int64) error {
 	return nil
 }
 
-// releaseCodec reports that only the buffers are still in use.
+// releaseCodec reports that only the buffers are still in use. Without SharedBudget it does nothing, because a
+// total never falls there.
 func (w *Rewriter) releaseCodec() error { return w.reserve(0, 0) }
 
 // Trim frees the Rewriter's buffers if one of them has grown beyond 4 MiB. Call it before keeping an idle
@@ -202,6 +208,8 @@ func (w *Rewriter) add(b Batch, r *Record) error {
 		if w.SharedBudget {
 			w.reservedSize += w.expectedRest(b, size, original)
 		}
+		// Reserve for the decompressed old batch, and for each copy of the new one. A copy counts twice, because append
+		// may double its capacity.
 		if err := w.reserve(w.readCost+2*copies*int64(w.reservedSize), 0); err != nil {
 			return err
 		}

@@ -9,11 +9,16 @@ import (
 	"github.com/iggykafka/gateway/internal/requests"
 )
 
-// This file holds the refusals table, which remembers the batches of idempotent producers that
-// failed. The handler uses it to keep a later batch from being stored before the retry of an
-// earlier one. A batch is "refused" if it got a retriable error, so that its producer will send it
-// again. The table also remembers batches that failed permanently. The comment at the
-// top of order.go explains the design.
+// This file holds the refusals table, which remembers the batches of idempotent producers that failed. The
+// handler uses it to keep a later batch from being stored before the retry of an earlier one. The comments at
+// the top of order.go and copies.go explain the design. A batch that was not stored can be:
+//
+//   - Refused: it got a retriable error, so its producer will send it again.
+//   - Postponed: it got a retriable error only because it must wait for an earlier batch that was refused.
+//   - Rejected: it got a permanent error. Batches from the producer's older connections are then kept out.
+//   - Skippable: it is transactional and got a permanent error, so the next transaction may skip its sequences.
+//
+// Despite their names, the table and the type refusal also hold permanent failures.
 
 const (
 	// maxRefusals bounds the table, at about 200 bytes for each entry.
@@ -136,8 +141,9 @@ func (f *failedBatches) mustRetry(s span, now time.Time) {
 	if !f.firstRefused.exists() || comesFirst {
 		f.firstRefused, f.postponed = refusal{s, now}, s
 	} else if f.postponed.after(s) {
-		// Move postponed back to s, so that the batches after s can be postponed again. They may
-		// now have to wait for s alone, if another gateway has stored firstRefused meanwhile.
+		// Say that batch 1 was refused, 2 and 3 were postponed, and now 2 has failed again. Batch 3 has to wait once
+		// more: for 2, even if another gateway has stored 1 meanwhile. But postpone accepts only the batches after
+		// f.postponed, so move that back from 3 to 2.
 		f.postponed = s
 	}
 }

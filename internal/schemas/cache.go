@@ -15,7 +15,7 @@ import (
 
 const (
 	maxCachedSchemas  = 1000
-	maxCachedMembers  = 100_000
+	maxCachedMembers  = 100_000 // memberships of schemas in subjects; see cache
 	maxCachedFailures = 1000
 	maxProducers      = 10_000
 	maxCachedBytes    = 384 << 20 // of what the schemas compile to
@@ -31,8 +31,12 @@ const (
 	probeWait = 250 * time.Millisecond
 )
 
-// cache loads each schema once, in the background, so that a caller who stops waiting does not cancel the load for
-// later ones. Loaded schemas never expire, because an ID never changes its schema.
+// cache keeps the answers of a schema registry. A Registry has two: one for schemas, and one for memberships,
+// which confirm that a schema is a version of certain subjects. Only the key of a membership has
+// schemaID.subjects. The comments here speak of schemas, but both caches work alike.
+//
+// The cache loads each schema once, in the background, so that a caller who stops waiting does not cancel the
+// load for later ones. Loaded schemas never expire, because an ID never changes its schema.
 //
 // Once a producer's load has met an outage, that producer starts only one load every retryAfter, as a probe. Its other
 // lookups of uncached schemas fail at once. The outage is remembered for each producer separately, because a producer's
@@ -128,6 +132,7 @@ func (c *cache) entry(from Origin, id schemaID) (*entry, error) {
 		return e, nil
 	}
 	now, wait := time.Now(), c.wait
+	// Share a load that is still running, or one that has failed and may not be retried yet.
 	if e, ok := c.attempts.Get(id); ok && (e.retryAt.IsZero() || now.Before(e.retryAt)) {
 		return e, nil
 	}
@@ -139,6 +144,8 @@ func (c *cache) entry(from Origin, id schemaID) (*entry, error) {
 	case failing && now.Before(known.nextProbe):
 		return nil, known.err
 	case from.Topic != "" && !c.limiter(from.Topic).Allow() && now.Before(limitedUntil):
+		// The lookup is for a produced record, because it has a topic. That topic has used up its rate, and a load of
+		// this producer has recently failed. Allow comes first, so that other producers' loads count too.
 		return nil, cause.ByClient(errors.New("too many unknown schemas have been looked up for the topic"))
 	case failing:
 		c.outages.Add(from.Producer, knownOutage{known.err, now.Add(retryAfter)})
@@ -175,6 +182,8 @@ func (c *cache) finish(from Origin, id schemaID, e *entry, loaded compiled, err 
 	if err != nil {
 		c.limitedUntil.Add(from.Producer, time.Now().Add(retryAfter))
 	}
+	// A produced record names a schema that the registry lacks, or the load of a membership has failed. A
+	// registration can cure both at any moment.
 	producedUnknown := errors.Is(err, errNoSuchSchema) && from.Topic != ""
 	subjectUnconfirmed := err != nil && id.subjects != ""
 	switch {

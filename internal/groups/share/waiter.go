@@ -8,17 +8,22 @@ import (
 	"github.com/iggykafka/gateway/core/backend"
 )
 
-// waiter lets one fetch sleep until any of its partitions may have records for it. The comment in
-// waitqueue.go explains who wakes whom.
+// waiter lets one fetch sleep until any of its partitions may have records for it. The fetch alternates between
+// attempts to acquire records, and sleeps.
+//
+// Each partition has a queue of sleeping fetches, and numbers its changes. A change wakes only the fetch that
+// has slept longest. That fetch may leave records for others, so it wakes the next one before it sleeps again
+// or ends. waitqueue.go has the details.
 type waiter struct {
-	wake   chan struct{}
+	wake   chan struct{} // the queues signal it
 	queues []queuePosition
 	// grown is the fetch's own watch on the logs for which the backend has no callbacks. An append to
 	// such a log wakes all its fetches.
 	grown <-chan struct{}
-	stops []func()
+	stops []func() // end the watches
 }
 
+// queuePosition is the fetch's place in the queue of one partition.
 type queuePosition struct {
 	queue *waitQueue
 	seen  uint64        // the latest change before the fetch's latest attempt
@@ -36,6 +41,8 @@ func newWaiter(log partitionLog, partitions []*partition) *waiter {
 		}
 		queue := &p.waiters
 		if stop, ok := log.onChange(p.Partition, queue.notify); ok {
+			// The fetches of a partition share one callback. The queue keeps the newest, and stops it when the last fetch
+			// has called releaseWatch.
 			queue.shareWatch(stop)
 			w.stops = append(w.stops, queue.releaseWatch)
 		} else {
@@ -51,13 +58,13 @@ func newWaiter(log partitionLog, partitions []*partition) *waiter {
 	return w
 }
 
-// sleep offers other fetches what the latest attempt has left, and waits for a wake-up, the timeout or
-// the end of ctx.
+// sleep waits for a wake-up, the timeout or the end of ctx. It first passes the wake-up on in each partition,
+// because the latest attempt may have left records that another fetch can take.
 func (w *waiter) sleep(ctx context.Context, timeout time.Duration) {
 	for i := range w.queues {
 		at := &w.queues[i]
 		at.queue.wakeNext()
-		at.entry = at.queue.add(w.wake, at.seen)
+		at.entry = at.queue.add(w.wake, at.seen) // signals w.wake at once if the attempt has missed a change
 	}
 	select {
 	case <-w.wake:
@@ -72,7 +79,7 @@ func (w *waiter) sleep(ctx context.Context, timeout time.Duration) {
 	}
 }
 
-// leave offers other fetches what this one has left, and stops its watches.
+// leave passes the wake-up on, as sleep does, and stops the fetch's watches.
 func (w *waiter) leave() {
 	for _, at := range w.queues {
 		at.queue.wakeNext()

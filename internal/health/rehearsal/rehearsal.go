@@ -93,13 +93,15 @@ func Run(ctx context.Context, config Config) (report Report, err error) {
 	r := &run{Config: config, cluster: c, recorder: new(recorder), monitor: newMonitor(c.partitions, period)}
 	stop := startWorkload(afterwards, c, period, r.recorder, r.monitor)
 	defer stop()
-	rests := 3 * period // until a transaction has been committed and a new record consumed
+	// The clients rest for a period between their rounds. It can take three such rests until a transaction has been
+	// committed and a new record consumed, so the waits for their progress allow for those.
+	rests := 3 * period
 	if err := within(ctx, config.Timeout+rests, r.awaitStart); err != nil {
 		return Report{}, err
 	}
 	config.Log(fmt.Sprintf("The clients are running on %v.", c))
 	began := time.Now()
-	r.monitor.arm()
+	r.monitor.arm() // from now on, it counts interruptions and pauses
 	config.Log(fmt.Sprintf("Break something now, and repair it. The check follows in %v, or after Ctrl-C.", config.Duration))
 	if config.HowToReport != "" {
 		config.Log("If the fault interrupts nothing, report it with: " + config.HowToReport)
@@ -114,6 +116,8 @@ func Run(ctx context.Context, config Config) (report Report, err error) {
 	stalled = cmp.Or(stalled, within(afterwards, config.Timeout, r.readLastOffsets))
 	history, unread := r.completeHistory(afterwards, stalled == nil)
 	report.Counts = r.recorder.counts()
+	// The verdict also depends on what has hindered the check: clients that have not recovered, an incomplete final
+	// read, and the time for which this process was suspended.
 	report.judge(history, obstacles{stalled: stalled, unread: unread, suspended: r.monitor.suspension()})
 	return report, nil
 }
@@ -134,8 +138,8 @@ func within(ctx context.Context, timeout time.Duration, step func(context.Contex
 type run struct {
 	Config
 	cluster  *cluster
-	recorder *recorder
-	monitor  *monitor
+	recorder *recorder // keeps what the clients observe, for the check
+	monitor  *monitor  // follows the clients' progress, and finds interruptions
 }
 
 // watch reports events and progress until done returns true or ctx ends.

@@ -31,6 +31,10 @@ type Wait struct {
 // Begin starts a period, which lasts until End. During it, the handler may call the store concurrently, begin nested
 // periods, and wait in handler.Call.Park. The reverse, a period that begins during a wait in Park, is allowed only if
 // an outer period contains that whole wait.
+//
+// The reason is that Park adds its whole wait to Waited when it ends. A period that lies within that wait is
+// then excluded twice. Say that a wait of 10 ms contains a period of 4 ms: 14 ms are excluded. An outer period
+// corrects that, because chargedClock falls back by the extra 4 ms, and its End adds that much less.
 func Begin(call *handler.Call) Wait {
 	account, charged := call.Account.(Account)
 	if !charged || call.Waited == nil {

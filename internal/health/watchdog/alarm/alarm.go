@@ -17,6 +17,9 @@
 //
 // On a slow backend, requests time out although single calls and probes pass. So an alarm also lasts
 // while its probes are slow, and one about requests ends when they are quick again.
+//
+// The diagram thus shows only a part of an alarm's state. How soon the alarm ends also depends on the result of the
+// latest probe, on when a probe was last slow, and on whether the alarm is excused; see Alarm.lifetime.
 package alarm
 
 import "math"
@@ -104,11 +107,11 @@ type Alarm struct {
 	// probe is the latest result, from probedAt.
 	probe    Result
 	probedAt Ticks
-	// slowAt is when a probe was last slow. A call that fails more than Quiet after that resets it to 0, because
-	// slowness is then not the cause.
+	// slowAt is when a probe was last slow, or 0 if none was. A call that fails more than Quiet after that resets it
+	// to 0, because slowness is then not the cause.
 	slowAt Ticks
-	// excusedUntil is the time until which a wider outage excuses failures. A call that begins later and fails too
-	// resets it to 0.
+	// excusedUntil is the time until which a wider outage excuses failures, or 0 if the alarm has no excuse. A call
+	// that begins later and fails too resets it to 0.
 	excusedUntil Ticks
 }
 
@@ -266,7 +269,9 @@ func (a *Alarm) Tick(now Ticks) (probe bool) {
 	return probe
 }
 
-// lifetime returns how long the alarm outlasts its last failure.
+// lifetime returns how long the alarm outlasts its last failure. For an alarm that is Firing or Suppressed,
+// weak evidence shortens that to Quiet: a probe has passed, a wider outage has excused the failures
+// (excusedUntil is set), or a slow backend explains the failed requests (slowAt is set).
 func (a *Alarm) lifetime() Ticks {
 	switch {
 	case a.state == Unconfirmed, a.state == Pending:

@@ -11,8 +11,15 @@ import (
 	"github.com/iggykafka/gateway/internal/replication/engine/observe"
 )
 
-// accessCopier adds the source's ACLs and quotas that the target lacks, and never removes any. An in-gateway replica
-// does not use it, but copies its access together with all other settings.
+// accessCopier adds the source's ACLs and quotas that the target lacks, and never removes any. Together, those
+// are called access. When it copies them depends on the kind of run:
+//
+//   - A run that ends by itself copies access once it has caught up. If the finish command has started it
+//     (Finishing), the quotas wait for SetLastQuotas.
+//   - A run that goes on until it is stopped (Following) copies the ACLs at once.
+//   - A replica (isReplica) is a following run that keeps the offsets. It also copies the quotas at once.
+//   - A replica that runs inside its target gateway (InGateway) is the exception. It copies its access together
+//     with all other settings, and copy does nothing for it.
 type accessCopier struct {
 	env       *environment
 	tailGuard *tailguard.Guard // checks that the source has lost no tail
@@ -24,8 +31,11 @@ type accessCopier struct {
 // markOutdated makes the next call of copy compare the ACLs and quotas of both sides again.
 func (a *accessCopier) markOutdated() { a.aclsUpToDate, a.quotasUpToDate = false, false }
 
-// copy is called in each review. It copies the ACLs last, because they can take permissions from the run itself. After a
-// failover it copies nothing, because the source's access is then out of date.
+// copy is called in each review. It copies the ACLs last, because they can take permissions from the run
+// itself.
+//
+// It copies nothing after a failover, which means that a topic has been promoted, and no mirror is left to
+// follow. The source's access is then out of date.
 func (a *accessCopier) copy(ctx context.Context, snapshot *observe.Snapshot, caughtUp bool) error {
 	if a.env.pair.Options.InGateway() || a.env.hasFailedOver(snapshot) {
 		return nil

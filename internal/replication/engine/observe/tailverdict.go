@@ -13,7 +13,10 @@ import (
 //
 // Say that the last copied records are at offsets 7, 8 and 9. If the source has another record at 8, it has lost
 // records. If it has none at 8, but its record at 9 has the same key, compaction may explain that. The caller deals
-// with the copied records that are still missing when the read is over.
+// with the copied records that are still missing when the read is over (lastrecords.go).
+//
+// A loss sets the verdict's StopCause. The verdict is Inconclusive if compaction has removed the records that would
+// show a loss. It then proves nothing, and the run may compare all keys of both sides instead.
 
 // fingerprint identifies a record of the source.
 type fingerprint struct {
@@ -57,7 +60,9 @@ func (s *tailSearch) begin() cluster.Range {
 	if len(s.copied) > 0 {
 		from.Offset = max(s.copied[0].offset, s.SourceBounds.Start)
 		rules.lastCopiedOffset = s.copied[len(s.copied)-1].offset
-	} else { // the copy is a mirror, and has no record from the source's log start offset on
+	} else {
+		// The copy is a mirror, in which no record was found to compare. Read the source from the first offset that
+		// both sides should have.
 		from.Offset = s.firstCommonOffset()
 	}
 	end := min(s.Stored.SourcePosition, s.SourceBounds.LastStable)
@@ -89,9 +94,12 @@ func (rules tailRules) judge(verdict tailVerdict, source fingerprint) tailVerdic
 	case wasCopied && verdict.missing[i].hash == source.hash:
 		verdict.lastMatchOffset = source.offset
 	case !wasCopied && rules.isMirror && source.offset < rules.compactedBelow:
-		// Only the source has this record. That is no sign of a loss, because the mirror may have compacted it away first.
-		// But if the mirror's last record is at 9 and this one is at 10, the mirror may have compacted away the very last
-		// records that were copied. Nothing then shows whether the source still has the same ones.
+		// Only the source has this record, at an offset where the mirror may have compacted it away. So it is no sign
+		// of a loss. What follows depends on where it lies. Say that the mirror's last record is at 9:
+		//
+		//   - A record at 8 is skipped, because the comparison of record 9 is still to come.
+		//   - A record at 10 means that the mirror may have compacted away the very last records that were copied. Nothing
+		//     then shows whether the source still has the same ones.
 		verdict.Inconclusive = source.offset > rules.lastCopiedOffset
 	default: // the source has another record here than the copy, or one that the copy lacks
 		verdict.StopCause = errRecordReplaced(source.offset)

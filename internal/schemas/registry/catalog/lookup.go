@@ -48,13 +48,18 @@ func (m matcher) superseded(ctx context.Context, s Schema, fixed candidate, vers
 
 // lookupAmong is Lookup among some versions, which have the newest first. s is the schema as it was sent. fixed is its
 // candidate after schemas.FixLineEnds, which the steps of a request share, so that it is parsed only once.
+//
+// A lone CR does not end a // comment for parsers, so such a comment hides the lines after it. FixLineEnds then
+// converts the line ends to LF. A subject may still have a version with the unfixed text. The lookup prefers
+// that version, so that its clients keep their ID. Once the schema is registered again, the subject gets the
+// fixed text as a variant, and the lookup returns that instead.
 func (m matcher) lookupAmong(ctx context.Context, s Schema, fixed candidate, versions []*Version) (*Version, error) {
 	v, err := m.search(ctx, fixed, versions)
+	// Nothing needed fixing, or the search has found a variant.
 	if fixed.Text == s.Text || v != nil && v.variant {
 		return v, err
 	}
-	// The request has line ends that needed fixing. A version that was stored with such line ends takes precedence, so
-	// that its clients keep their ID. That ends once the schema is registered again, which adds the variant above.
+	// Look for the text as it was sent, among the versions that were stored with unfixed line ends.
 	unfixed := slices.DeleteFunc(slices.Clone(versions), func(v *Version) bool { return schemas.FixLineEnds(v.Text) == v.Text })
 	if asSent, err := m.candidate(s); err == nil {
 		if old, _ := m.search(ctx, asSent, unfixed); old != nil {
@@ -83,6 +88,8 @@ func (m matcher) search(ctx context.Context, wanted candidate, versions []*Versi
 
 // findOrigin finds the Avro schema from which a Java class was generated. s is the schema in the class, which differs
 // from its origin: it includes the referenced types, and may name Java's string type.
+//
+// It accepts the likeness schemas.Generated, which is the weakest match on the scale of schemas.Likeness.
 func (m matcher) findOrigin(ctx context.Context, s candidate, among []*Version) (*Version, error) {
 	origins := slices.DeleteFunc(slices.Clone(among), func(v *Version) bool {
 		return v.Type != s.Type || len(v.References) == 0 && v.outline != s.outline

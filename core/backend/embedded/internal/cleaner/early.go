@@ -80,10 +80,13 @@ func (c *Compactor) earlyRound(ctx context.Context) {
 
 // compactEarly compacts a partition, including its active segment, whatever its dirty ratio is.
 //
-// The size limit waits for compaction to free the records above p.Compaction.Examined. So that offset also advances
-// past records that cannot be compacted, after an error or because of min.compaction.lag.ms. Otherwise the limit
-// would wait for them in vain. It does not advance past a segment with an open transaction, because the transaction
-// soon ends.
+// p.Compaction.Examined is the offset below which compaction has freed all that it can for now. The size limit
+// waits for compaction to free the records above it. A pass that succeeds advances it to the pass's end
+// (rewriter.go).
+//
+// If the pass fails, or none is due because of min.compaction.lag.ms, compactEarly advances that offset itself.
+// Otherwise the limit would wait for those records in vain. It does not advance it past a segment with an open
+// transaction, because the transaction soon ends.
 func (c *Compactor) compactEarly(ctx context.Context, p *partition.Log) {
 	cfg := p.Topic.Info().Config
 	stable, err := p.Stable()
@@ -99,7 +102,8 @@ func (c *Compactor) compactEarly(ctx context.Context, p *partition.Log) {
 	cfg.MinCleanableRatio = 0
 	if plan, due := planCompaction(p, cfg, c.Now().UnixMilli()); due {
 		err := c.compact(ctx, plan)
-		if err == nil || errors.Is(err, segment.ErrDeleted) { // another pass may get further
+		// Either the pass has advanced Examined, or a segment was deleted under it. Another pass may get further.
+		if err == nil || errors.Is(err, segment.ErrDeleted) {
 			return
 		}
 		c.handleError(p, err)

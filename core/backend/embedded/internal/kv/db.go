@@ -50,9 +50,11 @@ type DB struct {
 	// retries a failed flush for ever, so a flush's error marks the store as failed while the
 	// count is above zero. The operations would otherwise hang.
 	flushWaiters atomic.Int32
-	// flushResult is the result of the latest memtable flush. It tells a flush's background error from the errors of
-	// compactions and statistics, for which nothing waits. It cannot replace flushWaiters, because Pebble also
-	// reports an error for a successful flush that had nothing to write.
+	// flushResult is the result of the latest memtable flush. A background error of Pebble fails the store only if
+	// it is this result, and flushWaiters is above zero. Neither condition is enough alone:
+	//
+	//   - While an operation waits, the error may be that of a compaction or of statistics, for which nothing waits.
+	//   - Pebble also reports an error for a successful flush that had nothing to write.
 	flushResult atomic.Pointer[error]
 	// lastSynced is the sequence number of the last batch synced to disk. The next commit writes
 	// that number to the write-ahead log, and resets this field to 0. The next start uses the number
@@ -149,6 +151,7 @@ func Open(dir string, fs *volume.FS, how Access, log *zap.Logger, freeSpace func
 		FlushEnd:        func(info pebble.FlushInfo) { m.flushResult.Store(&info.Err) },
 		BackgroundError: func(err error) {
 			defer m.pauses.afterBackgroundError()
+			// A flush has failed while an operation is waiting for it; see flushResult.
 			if m.flushWaiters.Load() > 0 && errors.Is(err, storeerr.Load(&m.flushResult)) {
 				m.Fail(err)
 				return

@@ -26,6 +26,11 @@ func (d *dir) giveToOwner(chown func(user, group int) error) {
 	}
 }
 
+// Inaccessible returns the files at or below the paths that the store's owner cannot use, and that owner. It
+// finds none if there is no model, or root owns the store.
+//
+// The owner must have on each file the permissions that it has on the model, but needs to execute only directories.
+// Full permissions are not required, because a backup may be write-protected as a whole.
 func (d *dir) Inaccessible(paths ...string) (found []string, _ Owner) {
 	model := d.modelDirectory()
 	if model == nil || model.Uid == 0 {
@@ -33,9 +38,9 @@ func (d *dir) Inaccessible(paths ...string) (found []string, _ Owner) {
 	}
 	owner := Owner{model.Uid, model.Gid}
 	d.walk(paths, func(path string, stat *unix.Stat_t) {
-		needed := owner.permissions(model) // a backup may be write-protected as a whole
+		needed := owner.permissions(model)
 		if stat.Mode&unix.S_IFMT != unix.S_IFDIR {
-			needed &^= unix.S_IXOTH
+			needed &^= unix.S_IXOTH // the execute bit, which permissions has shifted to the lowest place
 		}
 		if owner.permissions(stat)&needed != needed {
 			found = append(found, path)
@@ -44,7 +49,8 @@ func (d *dir) Inaccessible(paths ...string) (found []string, _ Owner) {
 	return found, owner
 }
 
-// permissions returns the three bits of a file's mode that apply to the owner.
+// permissions returns the read, write and execute bits of a file's mode that apply to the owner. It shifts them
+// to the lowest three places, where a mode has the bits for others.
 func (o Owner) permissions(stat *unix.Stat_t) int {
 	mode := int(stat.Mode)
 	switch {
