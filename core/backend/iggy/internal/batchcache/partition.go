@@ -64,7 +64,7 @@ func (p *Partition) ExpectReader() { p.readAt.Store(time.Now().UnixMilli()) }
 //   - The batch is small.
 //   - ExpectReader was called within ttl.
 //   - The cache has free memory for it.
-//   - The cache has a batch that is older than ttl, and so unwanted.
+//   - The oldest batch that is Behind, or else the oldest at the Tail, has been cached for at least ttl.
 func (p *Partition) Wants(n int) bool {
 	c := p.cache
 	c.mu.Lock()

@@ -83,8 +83,9 @@ type rewriting struct {
 	//   - The log has grown, and the measurement is of no more use (rest).
 	//   - Something else has replaced the state (refresh).
 	measurement *Measured
-	// lastMeasuredEnd is the log end offset of this leader's last Measure or Roll, or 0 if a deletion has followed.
-	// It outlasts a discarded measurement, so that the log is not measured again in vain in every round.
+	// lastMeasuredEnd is the log end offset of this leader's last Measure or Roll, or 0 if a Delete has since
+	// succeeded or returned ErrStale. It outlasts a measurement that rest or hold discards, so that the log is not
+	// measured again in vain in every round.
 	lastMeasuredEnd int64
 
 	recalled   bool // the measurement of an earlier leader has been looked for
@@ -165,7 +166,8 @@ type rewriteRound struct {
 }
 
 // run applies retention.ms (expire), runs a pass if one is due, and applies retention.bytes (evict). A failure
-// of those does not stop the round. It then takes the steps of a rewrite, until one fails or has to wait.
+// of those does not stop the round. It then takes up to stepsPerRound steps of a rewrite, until one has to wait or
+// fails. After a failure of Roll or Delete that delays that step, the other steps still go on.
 func (r *rewriteRound) run(ctx context.Context) error {
 	if err := r.refresh(ctx); err != nil {
 		return err

@@ -161,7 +161,8 @@ func (t *Tracker) statistics(ctx context.Context) ([]iggcon.PartitionContract, e
 	}
 	if last := stats.statistics.Load(); last != nil {
 		i, ok := part.Search(*last, int64(t.who.Index), func(d iggcon.PartitionContract) uint32 { return d.Id })
-		// Statistics without messages are not reused, because the partition may still have been loading.
+		// Statistics without messages give no mean size, so they are not reused. The partition may have got messages
+		// since, or the server may still have been loading it.
 		if ok && (*last)[i].MessagesCount > 0 && reportOf(&(*last)[i], 0).End >= t.Positions().End {
 			return *last, nil
 		}

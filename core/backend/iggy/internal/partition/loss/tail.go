@@ -25,7 +25,7 @@ type Poll struct {
 }
 
 // diagnose checks the log's length first, then an earlier loss, and then the log's first message. A log of full length
-// that begins with another message has been replaced, and is lost from position 0 on.
+// is lost from position 0 on if its first message shows that it has been replaced; see replaced.
 func (p Poll) diagnose(q *inquiry) Verdict {
 	known, s := p.BeforeRequest.Lineage, Shortfall{BeforeRequest: p.BeforeRequest, LogEnd: p.End}
 	switch {

@@ -167,8 +167,9 @@ func (e RejectedPoll) Unwrap() error { return e.error }
 //
 //   - With a floor of 0, nothing can be lost. The end is 0, but that is certain only if fromStart is true.
 //   - With a floor of 1, the one message may have expired, or may be lost.
-//   - With a higher floor, the log is too short in either case. Unless fromStart is true, observe polls position 0.
-//     That poll comes through observe too, with fromStart set, and so polls no further here.
+//   - With a higher floor, the log is too short in either case. Unless fromStart is true, or the node may only
+//     lag, observe polls position 0. That poll comes through observe too, with fromStart set, and so polls no further
+//     here.
 func (l *Log) observe(ctx context.Context, polled driver.Polled, before logend.PollStart, fromStart bool) error {
 	end, certain := endOf(polled, before.Floor)
 	empty := polled.Current == 0 && len(polled.Messages) == 0
