@@ -49,8 +49,10 @@ func (d *disk) Sync() {
 
 // cut takes the last n messages out of the files.
 func (p *partition) cut(n int) {
+	// A kill of the server drops a partition's unsaved messages. So declare these unsaved, and apply a kill.
 	p.unsaved = n
 	p.ended09(true)
+	// That does not lower the size of the last segment, so add up the messages that remain in it.
 	last := p.last()
 	last.bytes = 0
 	for _, m := range p.messages[len(p.messages)-last.entries:] {

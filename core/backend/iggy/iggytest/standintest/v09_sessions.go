@@ -6,6 +6,10 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/iggytest/internal/vsrtest"
 )
 
+// This file has the sessions of server 0.9. A login ends the earlier sessions that have the same client ID (replace).
+// The gateway uses that to "revoke" the session of a write that got no response, so that the write is refused if it
+// arrives late.
+
 // shards09 is the number of shards, to which server 0.9 gives new connections in turn.
 const shards09 = 2
 
@@ -15,9 +19,9 @@ type conn09 struct {
 	client   [16]byte
 	replaced bool // another connection has logged in with the same client ID
 
-	// admitted is true while the server holds a request of this connection. A real server would execute that request
-	// before any later barrier, even if the session is revoked meanwhile. The fake has no such queue, so it
-	// exempts the session from revocation instead.
+	// admitted is true while a request of this connection has arrived and is not finished, as when a fault delays it.
+	// A real server has queued such a request, and executes it before later writes, even if the session is revoked
+	// meanwhile. The fake has no queue. So that the request still succeeds, replace leaves its session alone.
 	admitted atomic.Bool
 }
 
@@ -40,7 +44,7 @@ func (s *sessions) register(c *conn, client [16]byte, body *reader) vsrtest.Repl
 	return vsrtest.Reply{Body: s.options.describeSession(u.id, s.disk.files.nextSession())}
 }
 
-// replace ends a client's earlier sessions. Only the shard of the new login logs their connections out.
+// replace revokes a client's earlier sessions. Only the shard of the new login logs their connections out.
 func (s *sessions) replace(client [16]byte, shard uint32) {
 	for _, old := range s.clients {
 		if old.client != client || old.admitted.Load() {

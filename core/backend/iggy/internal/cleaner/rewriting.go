@@ -16,8 +16,12 @@ import (
 )
 
 // This file runs the round of a partition that is rewritten. Package rewrite has the design and its terms, such
-// as base, cut, roll and measurement. rewrite.Next chooses each step. The code here gathers the facts for that
-// choice, carries the step out, and remembers its result for later rounds.
+// as base, cut and roll. In short, a rewrite counts the log's sealed segments and notes the log end offset, which
+// together are a "measurement". It copies the visible records up to at least that offset into a base, whose end is
+// the cut, and then deletes the counted segments.
+//
+// rewrite.Next chooses each step. The code here gathers the facts for that choice, carries the step out, and
+// remembers its result for later rounds.
 
 // Rewriter does the I/O of the steps that package rewrite describes, for one partition.
 type Rewriter interface {
@@ -85,7 +89,8 @@ type rewriting struct {
 	measurement *Measured
 	// lastMeasuredEnd is the log end offset of this leader's last Measure or Roll, or 0 if a Delete has since
 	// succeeded or returned ErrStale. It outlasts a measurement that rest or hold discards, so that the log is not
-	// measured again in vain in every round.
+	// measured again in vain in every round. It becomes
+	// rewrite.Facts.Measured, which is thus an offset, unlike the type Measured.
 	lastMeasuredEnd int64
 
 	recalled   bool // the measurement of an earlier leader has been looked for
@@ -227,6 +232,8 @@ func (r *rewriteRound) facts(ctx context.Context) (f rewrite.Facts, err error) {
 		return f, err
 	}
 	settings, e, now := r.p.Settings(), r.extent, r.opts.Now()
+	// A copy is checked against the last pass's count of the visible records, which begins at the log start offset of
+	// that time. So Counted is false if that offset has moved since, or if a copy has disagreed with the count.
 	f = rewrite.Facts{
 		Enabled:     r.enabled(),
 		CanRoll:     settings.Config.BatchFormat && r.rolling.pending(now) == nil,
@@ -406,8 +413,13 @@ func (r *rewriteRound) hold(ctx context.Context, f rewrite.Facts) error {
 
 // rest ends a round in which nothing more is due.
 func (r *rewriteRound) rest(ctx context.Context, f rewrite.Facts) error {
-	// If the log has grown since the measurement, and no step depends on that measurement, it is
-	// discarded, because a new one will let the next deletion include more segments.
+	// If the log has grown since the measurement, that is discarded, because a new one will let the next deletion
+	// include more segments. But a measurement that has segments to delete is still needed in these cases:
+	//
+	//   - Rolled: it comes from a roll, which could be repeated without it.
+	//   - copied: the base already covers its segments, so only their deletion remains.
+	//   - Wasteful: a copy would free enough space to be due.
+	//   - Late: the oldest message has reached max.compaction.lag.ms, so a copy is due once a record is hidden.
 	if s := f.Segments; s != nil && s.End < r.extent.End {
 		copied := s.End <= f.Base.Cut
 		stillNeeded := s.Rolled || copied || f.Wasteful() || f.Late

@@ -58,7 +58,8 @@
 //   - The controller does not list a member as a broker at an address that another running member has.
 //   - A member gives its lease up if it may have missed a change of the ACLs or users for 10 s, because a denial would
 //     be fatal to its clients. A renewal proves that its cache is current. Without a controller, it compares the cache
-//     with the journal in Iggy.
+//     with the journal in Iggy. If there are ACLs or users and every response of Iggy 0.8 takes a second, the members
+//     disconnect their clients during a takeover even so.
 //
 // # Moves
 //

@@ -19,6 +19,10 @@ import (
 
 // This file handles the calls that make up a membership: a gateway joins, announces that it accepts clients, renews its
 // lease, leaves by handing over its partitions, and quits.
+//
+// The journal has a record of each member. The controller also keeps a "session" in memory for each incarnation
+// (sessions.go), with the state of its lease and the sequence number of its last ordered call. Once a session has
+// ended, the incarnation's renewals are refused, and its partitions may go to other members.
 
 var errNotJoined = errors.New("the controller's own gateway is not a member")
 
@@ -110,8 +114,11 @@ func (c *Controller) join(ctx context.Context, r protocol.JoinRequest) (protocol
 		stored, taken := protocol.ReadMember(c.Journal, r.Node)
 		switch {
 		case !taken || r.Predecessors.Has(stored.Incarnation):
-			// The node ID is free, or belongs to a stopped incarnation in the caller's own process. Resetting the
-			// session is safe even if it has ended, because an incarnation asks to join only until it has used a lease.
+			// The node ID is free, or belongs to a stopped incarnation in the caller's own process.
+			//
+			// The caller's session may have ended, if an earlier Join was stored but the caller's attempt then failed.
+			// It is safe to start that session again. An incarnation serves nothing until an attempt has succeeded, and
+			// makes no attempt after that. So the caller has never acted on the lease that has ended.
 			return []journal.Change{record}, c.sessions.with(r.Incarnation, func(s *session) error {
 				*s = session{Monitor: lease.NewMonitor(time.Now()), sequence: s.sequence}
 				return nil
@@ -137,6 +144,7 @@ func (c *Controller) join(ctx context.Context, r protocol.JoinRequest) (protocol
 //
 // The last renewal of a killed process can arrive late. So m counts as running only if it is the controller, or has
 // renewed its lease more than a quarter of a lease after joining first asked. A member that is leaving never counts.
+// The first call for joining records that time, in the field contested of its session.
 func (c *Controller) outlives(m, joining protocol.Member) (running bool) {
 	other := c.sessions.get(m.Incarnation)
 	_ = c.sessions.with(joining.Incarnation, func(s *session) error {

@@ -6,6 +6,10 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/message"
 )
 
+// Iggy numbers a log's messages by "position", and Kafka its records by offset. A "mark" (message.Mark) is a place
+// between two messages, with the position of the next message and the offset of the next record. If the first two
+// messages of a log hold ten records each, the mark after them has the position 2 and the offset 20.
+
 // A start is trusted for MinTTL, plus a second for each ttlRate bytes of the first message, because the
 // response that shows the start contains that whole message. After that, it is trusted while the server's
 // statistics confirm it.
@@ -46,7 +50,8 @@ func (s *Seen) Observe(start message.Position, first FirstMessage, began time.Ti
 	return moved
 }
 
-// Number records the offset at the start, as a mark. In the batch format, finding it can take further polls.
+// Number sets Head, and so gives the start its Kafka offset. That is separate from Observe, because in the batch
+// format, finding the offset can take further polls.
 func (s *Seen) Number(head message.Mark) { s.Head = head }
 
 // KnowsHead reports whether both the position and the offset of the start are known.
@@ -67,8 +72,8 @@ func (s Seen) StartDoubtedAt() time.Time { return s.doubtedAt }
 // StartDoubted reports whether the start has not been polled since the last Doubt.
 func (s Seen) StartDoubted() bool { return s.StartAt.Before(s.doubtedAt) }
 
-// Compare records that a poll has shown that this is still the same log, and not one that was purged and
-// refilled. began is when that poll began.
+// Compare records the time of a comparison that the caller has made: a poll from the start has shown that this is
+// still the same log, and not one that was purged and refilled. began is when that poll began.
 func (s *Seen) Compare(began time.Time) { s.comparedAt = began }
 
 // ComparedAt returns the time of the last Compare.
@@ -77,7 +82,8 @@ func (s Seen) ComparedAt() time.Time { return s.comparedAt }
 // Forget makes the start unknown until the next poll.
 func (s *Seen) Forget() { s.StartAt = time.Time{} }
 
-// Truncate also forgets the offset, which other records may get after an accepted loss.
+// Truncate records that a truncation of the log has been accepted. It does what Forget does, and also clears Head,
+// because other records may now get that offset.
 func (s *Seen) Truncate() {
 	s.Forget()
 	s.Head = message.Mark{}

@@ -61,9 +61,11 @@ func (l cleanerLog) Extent(ctx context.Context) (cleaner.Extent, error) {
 	}
 	// The known end may lack the latest messages of native clients. That does not matter, because they have no keys.
 	b, s := p.txns.StableWithSnapshot()
+	// The end is frozen while Iggy may show messages that it has failed to write to its disk.
 	if s.Refusal != nil || s.Frozen {
 		return cleaner.Extent{}, fmt.Errorf("%w: the partition is not served", backend.ErrUnavailable)
 	}
+	// Compaction waits while records are reported missing at the log's start. A pass would make that loss look intended.
 	if err := p.auditor.admitCleaner(ctx); err != nil {
 		return cleaner.Extent{}, err
 	}
@@ -198,7 +200,9 @@ func outcomes(stable backend.Stable) func(b record.Batch, transactional bool) co
 func (p *Partition) ForRetention() retention.Log { return &retentionLog{p: p} }
 
 // retentionLog implements retention.Log. Where that interface speaks of offsets, retentionLog passes Iggy's positions,
-// because retention compares them with Iggy's statistics, which count messages.
+// because retention compares them with Iggy's statistics, which count messages. So Bounds.Start, Bounds.End,
+// Message.Offset and the arguments from and to all number messages, and not records. Only KnownStart returns a Kafka
+// offset.
 type retentionLog struct {
 	p *Partition
 	// Bounds sets these fields.
@@ -287,6 +291,9 @@ func (p *Partition) appendedSince(ctx context.Context, ms int64) (message.Positi
 		return 0, err
 	}
 	span.Start = min(max(span.Start, p.bounds.Positions().Start), span.End)
+	// The search below goes by the server's append times, which can make messages look too old, as after its clock has
+	// been set forward. Appends has the positions of some of this gateway's sends, with their times by its own clock. A
+	// send that it has noted at ms or later is recent whatever the server says, so the search ends there.
 	span.End = max(span.Start, min(span.End, message.Position(p.Appends.Since(ms))))
 	return p.scanner.AppendedSince(ctx, span, ms+p.env.cfg.Clock.ServerAhead().Milliseconds())
 }

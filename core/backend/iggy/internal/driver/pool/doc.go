@@ -14,12 +14,18 @@
 // it when it fails. All Admin slots and four each of Send and Poll are "permanent". The others are "spare", and
 // connect only when they are needed.
 //
-// A connection has one request in flight, and sends a ping every two seconds. While responses of 0.8 or 0.9 are slow,
-// a request does not wait for the response to a ping. On 0.8, a slow network gains from that only with
-// tcp.socket.nodelay = true in the server's configuration.
-//
 // Connections log in one at a time, because a login blocks a shard (a thread of the server), and a paused server
 // processes every queued attempt when it resumes.
+//
+// # Pings
+//
+// An idle connection sends a ping about every two seconds, and on Iggy 0.8 so does a busy one. A connection normally
+// has only one request in flight, so a request that arrives during a ping waits for the ping's response.
+//
+// There is one exception, on Iggy 0.8 and 0.9, which respond to a ping before they begin the next request. If the
+// connection's last round trip took 200 ms or more, but less than half of the request timeout, one request may be sent
+// behind an unanswered ping (worker.pingAhead). On 0.8, a slow network gains from that only with
+// tcp.socket.nodelay = true in the server's configuration, because Nagle's algorithm holds back the second response.
 //
 // # Timeouts
 //
@@ -30,7 +36,4 @@
 // A large record on a slow link does not need a higher iggy.request_timeout, because the timeout starts again after
 // every 128 KiB. The gateway cannot see how long a send spends in buffers and proxies, so a send also gets 4 s for
 // each MiB, provided that Iggy responds on other connections.
-//
-// One limit remains on a very slow server: if every response of Iggy 0.8 takes a second and there are ACLs or users,
-// the other gateways disconnect their clients during a takeover.
 package pool

@@ -5,9 +5,9 @@ import (
 	"time"
 )
 
-// pings is a timer that fires when a connection needs a ping. A request has to wait while its connection pings. So
-// the interval grows while responses are slow, and has a random part, which keeps the connections of a lane from
-// pinging at the same time.
+// pings is a timer that fires when a connection needs a ping. A request has to wait while its connection pings,
+// unless worker.pingAhead has sent the ping. So after a slow ping of the usual kind, the interval grows by a random
+// part, which keeps the connections of a lane from pinging at the same time.
 type pings struct {
 	*time.Timer
 	// required is true if only pings count as heartbeats (Options.OnlyPingsCount). Even a busy connection must then

@@ -38,6 +38,8 @@
 //   - A recreated topic: Requests for the old topic never reach the new one.
 //   - Reads: Only waiting polls have a byte limit.
 //
+// # Operating these versions
+//
 // A server after 0.10 works only if it still accepts protocol 0.12.2. doctor --self-test writes about 5 MiB to
 // a stream named kafka-gateway-self-test-*, which stays if doctor is killed or loses the server.
 //
@@ -59,7 +61,8 @@
 //     which the primary shows all earlier writes.
 //   - A poll: It must reach the highest offset that the gateway knows. Otherwise the gateway sends a barrier
 //     and polls again.
-//   - The only message of a partition, on Iggy 0.9: The statistics of the same node must count it.
+//   - The only message of a partition, on Iggy 0.9: A node can serve a log's first message before it is committed,
+//     but its statistics count only committed messages. So those of the polled node must count the message.
 //   - An empty partition, on Iggy 0.9: It has no barrier, so all nodes must report it empty. A lost node stops
 //     counting after four times iggy.request_timeout, if enough are left for an election.
 //   - A missing topic or user, a changed list of topics, or a password: It is read from a node that has just
@@ -74,23 +77,26 @@
 // the next start. A log that is still too short after a barrier has lost records. A response that repeats an offset
 // is rejected.
 //
+// # Operating a cluster
+//
 // The number of nodes that must be reachable depends on the size of the cluster:
 //
 //	Nodes              2  3  4  5  6  n above 6
 //	A write needs      2  2  2  3  3  3
 //	An election needs  2  2  3  3  4  n − 2
 //
-// /readyz fails while fewer nodes are reachable than a write needs. Metadata lists the gateway once for each
-// copy on 0.10, and once on 0.9.
-//
-// # Clusters
+// /readyz fails while fewer nodes are reachable than a write needs.
 //
 // The addresses in iggy.address are seeds. The gateway connects to the addresses that the cluster advertises
 // (advertised_address or ip in its cluster.nodes). Startup, password checks and doctor need a quorum. Without
 // one, and during an election, clients get retriable errors. The iggy_cluster_* metrics show the nodes.
 //
 // CreateTopics accepts a replication factor up to the number of nodes. Iggy 0.9 stores every topic on all nodes
-// anyway. On 0.10 the factor counts, cannot be changed, and defaults to all nodes.
+// anyway. On 0.10 the factor counts, cannot be changed, and defaults to all nodes. In a response to Kafka's
+// Metadata request, a partition's list of replicas names the gateway once on 0.9, and on 0.10 once for each node that
+// stores the topic.
+//
+// # Faults of a cluster of 0.9.0-edge.5
 //
 // Besides those in the manual, a cluster of the prerelease 0.9.0-edge.5 has these faults:
 //

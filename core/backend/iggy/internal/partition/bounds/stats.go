@@ -22,12 +22,21 @@ import (
 // partition in memory. These statistics can confirm a known bound or raise a doubt about it, but they never set a
 // bound, for two reasons. They are zero for a partition that is still loading. And they include messages that are
 // still being written, which a kill of the server would lose. A poll waits for the loading and for the write.
+//
+// These terms are used:
+//
+//   - A "listing" is Iggy's list of a stream's topics. It has only the totals of each topic, whereas the topic
+//     statistics also have the numbers of each partition.
+//   - To "doubt" a bound is to make its next reader poll for it.
+//   - A "sweep" finds the changes that the counts conceal, such as a write and a deletion of equal size. It takes a few
+//     partitions in turn, and doubts their bounds that have not been polled for long.
 
 const (
 	// Each sweep of a topic looks at one partition, plus one for every sweepShare that the topic has, up to maxSwept.
 	sweepShare = 200
 	maxSwept   = 10
-	// A sweep doubts a bound whose last poll is at least sweepAge old. For the start, see startIsOld.
+	// A sweep doubts a bound whose last poll is at least sweepAge old. A poll for the start returns the whole first
+	// message, so the start may be older by another sweepAge for each sweepBytes of that message (startIsOld).
 	sweepAge   = 10 * logstart.MinTTL
 	sweepBytes = 1 << 10
 	// descriptionBytes is about the size of one partition in the topic statistics.
@@ -140,7 +149,8 @@ func (t *Stats) watched() bool {
 	return slices.ContainsFunc(t.partitions(), func(p *Tracker) bool { return p.Watchers.Len() > 0 })
 }
 
-// urgent reports whether a late check would delay a consumer, or make it poll for itself.
+// urgent reports whether a late check would delay a consumer, or make it poll for itself. That is so if no successful
+// check is current, if a reader has recently reached the end of a partition, or if one is waiting there.
 func (t *Stats) urgent(now time.Time) bool {
 	return !t.current.Load() || now.Sub(t.reachedAt) < Linger || t.watched()
 }
@@ -172,7 +182,7 @@ func (t *Stats) check(ctx context.Context, listed *iggcon.Topic, began time.Time
 		return t.describe(ctx, partitions)
 	}
 	t.listed = *listed
-	if !t.settled {
+	if !t.settled { // some partition was still waiting for a poll after the last check
 		t.reconcile(partitions)
 	}
 	t.checkedAt.Store(&began)
@@ -204,7 +214,8 @@ type misses struct {
 }
 
 // add counts one poll for a bound that has to be confirmed after the time needed. The count restarts if it began
-// before then. add reports whether the counted polls have cost as much as a request for the statistics.
+// before then. add reports whether the counted polls have cost as much as a request for the statistics, in
+// which requestCost partitions cost as much as one poll.
 func (m *misses) add(needed time.Time, partitions int) bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -244,6 +255,7 @@ func (t *Stats) explains(listed *iggcon.Topic, partitions []*Tracker) bool {
 	case listed.CreatedAt != t.listed.CreatedAt, listed.PartitionsCount != t.listed.PartitionsCount, listed.MessagesCount <= t.listed.MessagesCount:
 		return false
 	}
+	// Expect the total of the last statistics, plus as many messages as each known end has advanced beyond them.
 	expected := t.described.MessagesCount
 	for i, p := range partitions {
 		expected += uint64(max(p.Positions().End-t.reports[i].End, 0))
@@ -305,7 +317,9 @@ func reportOf(d *iggcon.PartitionContract, known message.Position) report {
 	}
 	end := message.Position(d.CurrentOffset) + 1
 	if d.CurrentOffset == 0 && d.MessagesCount == 0 {
-		end = min(known, 1) // the log has had no message, or one
+		// CurrentOffset is the position of the last message. So these numbers fit both a log that has never had a
+		// message, and one whose only message has been deleted. The known end tells them apart.
+		end = min(known, 1)
 	}
 	return report{Report: logend.Report{End: end}, removed: end - message.Position(d.MessagesCount), bytes: d.SizeBytes}
 }

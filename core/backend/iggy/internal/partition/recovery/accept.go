@@ -128,10 +128,14 @@ func (l *LossHandler) padToKeepBase(ctx context.Context, finding loss.Finding) (
 	return remaining, err
 }
 
-// countAsLost makes a position count as lost, even if the log has never had a message there. A log that had reached 100,
-// was truncated to 90 and is padded to 100 seems to have lost nothing. padAndTruncate would then skip commitTruncation,
-// and the journal would still describe the messages that the padding has replaced. So position 100 counts as lost. That
-// raises the log's highest known end to 101, until commitTruncation lowers it again.
+// countAsLost makes sure that padAndTruncate commits the truncation of a padded log. It does so by pretending that the
+// log has had a message at position, which is the end of the padding.
+//
+// Say that a log had reached 100, was truncated to 90, and is padded to 100. findLostOffsets compares the log's end with
+// the highest end that it is known to have reached. Both are 100, so the finding would be empty, and padAndTruncate would
+// skip commitTruncation. The journal would then still describe the messages 90 to 99, which the padding has replaced.
+// So countAsLost raises the highest known end to 101. The finding is then not empty, and commitTruncation runs, which
+// lowers that end again.
 func (l *LossHandler) countAsLost(position message.Position) { l.Bounds.ObserveDurable(position + 1) }
 
 func (l *LossHandler) warnOfReusedOffsets(finding loss.Finding, principal string) {

@@ -34,11 +34,15 @@ func (h *history) add(session uint64) {
 	}
 }
 
-// KnowsAllDeletions reports whether server 0.9 has not restarted since a time at which it had never deleted a topic.
-// The running process has then committed every deletion itself, so no restart has interrupted the removal of files.
-// false means unknown. It is for a pool that does not share its Options.Generation.
+// KnowsAllDeletions reports whether the running process of server 0.9 has itself committed every deletion of a topic,
+// so that no restart has interrupted the removal of files. false means unknown. The proof has two parts: at one of the
+// pool's logins nothing had been deleted yet, and the same process has responded ever since.
+//
+// SameServerSince takes a generation, which is a value of the counter Options.Generation. Each login's connection
+// raises that counter by one, so the count of logins in blank serves as a generation. That holds only for a pool that
+// does not share the counter with other pools.
 func (p *Pool) KnowsAllDeletions() bool {
 	p.history.mu.Lock()
 	defer p.history.mu.Unlock()
-	return p.history.blank > 0 && p.SameServerSince(p.history.blank) // each login begins a generation
+	return p.history.blank > 0 && p.SameServerSince(p.history.blank)
 }
