@@ -119,11 +119,15 @@ operations() {
 	"$bench" clients -iggy "$IGGY_SERVER_0_9" -gateway "$gateway" -baseline "${BASELINE:-}" -rounds "$rounds" -duration 200ms "$@"
 }
 
+# Latency is measured in a command of its own. Two seconds after a large load, a virtual machine can stall while it
+# returns that load's memory to its host, which would raise the p99 of whichever server comes next.
+
 defaults() {
 	start_kafka "$work/kafka-defaults"
 	local compare=(formats 'embedded,batch,record' -kafka 127.0.0.1:19092)
 	"${compare[@]}" -only zstd-1m,zstd-16k -bytes 80000000 -rounds "$many_rounds"
-	"${compare[@]}" -only 100b,1k,latency,transactions -bytes 512000000 -records 1600000
+	"${compare[@]}" -only 100b,1k -bytes 512000000 -records 1600000
+	"${compare[@]}" -only latency,transactions
 }
 
 stock() {
@@ -151,7 +155,8 @@ production() {
 	local secure=(-production -cert "$work/tls.crt" -key "$work/tls.key" -user bench -password-file "$work/password"
 		-kafka sasl_ssl://127.0.0.1:19092)
 	formats embedded,batch,record "${secure[@]}" -only zstd-16k -bytes 40000000 -rounds "$many_rounds"
-	formats embedded,batch,record "${secure[@]}" -only 1k,latency,transactions -bytes 320000000
+	formats embedded,batch,record "${secure[@]}" -only 1k -bytes 320000000
+	formats embedded,batch,record "${secure[@]}" -only latency,transactions
 	operations "${secure[@]}" -only connect
 }
 
@@ -191,7 +196,8 @@ growth() {
 
 noise() {
 	local twins=(-baseline "$gateway" -servers 'embedded,baseline-embedded')
-	formats embedded "${twins[@]}" -only 1k,latency -bytes 512000000
+	formats embedded "${twins[@]}" -only 1k -bytes 512000000
+	formats embedded "${twins[@]}" -only latency
 	operations "${twins[@]}" -only produce,produce-light,fanout
 }
 
@@ -201,7 +207,8 @@ volume() {
 	start disk 'is mounted' "$bench" disk "$mounted"
 	start_kafka "$mounted/kafka" log.flush.interval.messages=1
 	local compare=(formats 'embedded,batch' -fsync -kafka 127.0.0.1:19092 -warmup 1)
-	TMPDIR=$mounted "${compare[@]}" -only 1k,latency -bytes 100000000
+	TMPDIR=$mounted "${compare[@]}" -only 1k -bytes 100000000
+	TMPDIR=$mounted "${compare[@]}" -only latency
 	TMPDIR=$mounted "${compare[@]}" -only stock-1,stock-12 -bytes 40000000 -java "$java" -rounds "$few_rounds"
 	start gateway 'is ready on' "$gateway" --listen 127.0.0.1:19095 --admin.listen= --log.level warn \
 		--storage.dir "$mounted/gateway" --storage.sync=true
@@ -209,7 +216,8 @@ volume() {
 }
 
 network() {
-	formats batch -delay 2ms -only 1k,latency,transactions -bytes 160000000
+	formats batch -delay 2ms -only 1k -bytes 160000000
+	formats batch -delay 2ms -only latency,transactions
 	formats batch -delay 2ms -only stock-1 -bytes 64000000 -java "$java" -rounds "$few_rounds"
 }
 
