@@ -21,7 +21,7 @@
 #   validated   200 producers of validated topics, and a bystander
 #   filtered    24 readers of a filtered topic's backlog, beside a producer and a consumer of the newest batch
 #
-# Without a PART, all run, which takes about an hour and a half on two cores. ROUNDS is 4 by default. A load whose rounds last
+# Without a PART, all run, which takes over an hour and a half on two cores. ROUNDS is 4 by default. A load whose rounds last
 # under a second gets twice as many, and Java's slow producer about half. bench rounds these numbers up, so that each server
 # goes first equally often.
 # BASELINE may name another kafka-gateway program, such as the last release. The parts clients, rarer, growth and validated
