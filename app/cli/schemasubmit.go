@@ -142,7 +142,7 @@ func warnOfOlderVersion(ctx context.Context, notes io.Writer, registry *schemas.
 }
 
 // adviseReturn says how to make the older version v the latest again. The way is to delete v and register its schema
-// anew. But a deletion cannot be undone, and if the registry then refuses the schema, the applications that use it
+// again. But a deletion cannot be undone, and if the registry then refuses the schema, the applications that use it
 // cannot start. So adviseReturn suggests that way only after checking that the registry would accept it.
 func adviseReturn(ctx context.Context, registry *schemas.Registry, v, latest schemas.Version) string {
 	keep := fmt.Sprintf("so keep version %d, which its applications need; "+

@@ -253,7 +253,8 @@ func (r *rewriteRound) facts(ctx context.Context) (f rewrite.Facts, err error) {
 		return f, nil
 	}
 	if !r.recalled {
-		if r.measurement, err = r.p.Rewriter.Recall(ctx); err != nil {
+		r.measurement, err = r.p.Rewriter.Recall(ctx)
+		if err != nil {
 			return f, err
 		}
 		r.recalled = true

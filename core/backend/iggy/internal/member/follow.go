@@ -102,7 +102,7 @@ func (m *Member) keepLease(ctx context.Context) {
 		if m.lease.promoted() || m.lease.check() != nil {
 			return
 		}
-		// The wait begins anew after a grant and with each new controller, and does not count while there is none.
+		// The wait restarts after a grant and with each new controller, and does not count while there is none.
 		if to := m.client.source(); to != asked || to == nil {
 			asked, waitingSince = to, time.Now()
 		}
