@@ -87,6 +87,7 @@ func TestArguments(t *testing.T) {
 		require.Errorf(t, run(t.Context(), args), "%v", args)
 	}
 	require.ErrorContains(t, run(t.Context(), []string{"-only", "startup", "127.0.0.1:1"}), "-start-a")
+	require.ErrorContains(t, run(t.Context(), []string{"-rounds", "0", "127.0.0.1:1"}), "-rounds must be positive")
 }
 
 // The ratio is the median of the rounds' ratios, not the ratio of medians.

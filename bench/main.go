@@ -28,6 +28,7 @@ import (
 	"errors"
 	"flag"
 	"fmt"
+	"io"
 	"maps"
 	"os"
 	"os/signal"
@@ -80,6 +81,7 @@ type options struct {
 	batch      int           // bytes
 	rest       time.Duration // before memory is read, and before an overload
 	unreported bool          // the round only warms a server up
+	warnings   io.Writer
 }
 
 // forWarmUp returns the options of an unreported round.
@@ -93,7 +95,7 @@ func defaults() options {
 		rounds: 1, warmup: 1, bytes: 256 << 20, rate: 2000, duration: 5 * time.Second,
 		idle: 10_000, sizes: []int{100, 1 << 10, 64 << 10}, partition: 3, clients: 1,
 		acks: []string{"0", "1", "all"}, batch: 1_000_012, rest: 2 * time.Second,
-		records: 1_000_000, offered: []int{10, 20, 40, 80},
+		records: 1_000_000, offered: []int{10, 20, 40, 80}, warnings: os.Stderr,
 	}
 }
 
@@ -162,6 +164,9 @@ func run(ctx context.Context, args []string) error {
 	if n := flags.NArg(); n < 1 || n > len(letters) {
 		flags.Usage()
 		return fmt.Errorf("expected one to three addresses, got %d", n)
+	}
+	if o.rounds < 1 {
+		return errors.New("-rounds must be positive")
 	}
 	if o.warmup < 0 {
 		return errors.New("-warmup must not be negative")

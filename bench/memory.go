@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"time"
@@ -30,8 +31,12 @@ func warmMemory(ctx context.Context, t *target, o options, bytes int64) error {
 		return nil
 	}
 	scratch, err := writeScratch(ctx, size)
+	if errors.Is(err, context.Canceled) || errors.Is(err, context.DeadlineExceeded) {
+		return err
+	}
 	if err != nil {
-		return fmt.Errorf("warm the memory with a file of %d MiB in TMPDIR: %w", size>>20, err)
+		fmt.Fprintf(o.warnings, "bench: this round may be slower, because TMPDIR cannot take the %d MiB that warm the memory: %v\n", size>>20, err)
+		return ctx.Err()
 	}
 	defer scratch.Close()
 	wait(ctx, freePageReportWait)
@@ -41,8 +46,7 @@ func warmMemory(ctx context.Context, t *target, o options, bytes int64) error {
 // scratchSize returns how much memory to warm, or 0. It depends on the load and not on the kind of
 // server, so that all local servers are treated alike.
 func scratchSize(t *target, o options, bytes int64) int64 {
-	isLocal := t.pid != 0
-	if !isLocal || o.unreported || bytes < smallLoad {
+	if !t.local || o.unreported || bytes < smallLoad {
 		return 0
 	}
 	// A server stores more than the values: up to 1.3 times as much in the record format.

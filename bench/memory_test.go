@@ -4,6 +4,7 @@ import (
 	"context"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -12,7 +13,7 @@ import (
 )
 
 func TestMemoryIsWarmedOnlyForLargeReportedLoadsOfLocalServers(t *testing.T) {
-	local := &target{pid: os.Getpid()}
+	local := &target{local: true}
 	require.EqualValues(t, 768<<20, scratchSize(local, options{}, 512<<20))
 	require.EqualValues(t, maxScratch, scratchSize(local, options{}, 1<<40))
 	require.Zero(t, scratchSize(local, options{}, smallLoad-1))
@@ -38,12 +39,31 @@ func TestScratchFileHasNoNameWhileItIsOpen(t *testing.T) {
 func TestInterruptStopsTheWarming(t *testing.T) {
 	interrupted, cancel := context.WithCancel(t.Context())
 	cancel()
-	require.ErrorIs(t, warmMemory(interrupted, &target{pid: os.Getpid()}, options{}, 1<<40), context.Canceled)
+	require.ErrorIs(t, warmMemory(interrupted, &target{local: true}, options{}, 1<<40), context.Canceled)
 }
 
-// With a missing TMPDIR, a load fails as soon as it tries to warm the memory.
+func TestUnusableTMPDIRCausesOnlyAWarning(t *testing.T) {
+	t.Setenv("TMPDIR", filepath.Join(t.TempDir(), "missing"))
+	var warnings strings.Builder
+	require.NoError(t, warmMemory(t.Context(), &target{local: true}, options{warnings: &warnings}, 32<<20))
+	require.Contains(t, warnings.String(), "TMPDIR cannot take the 48 MiB")
+}
+
+// stopAtWarning keeps a warning, and cancels the load that caused it.
+type stopAtWarning struct {
+	warning string
+	cancel  context.CancelFunc
+}
+
+func (s *stopAtWarning) Write(text []byte) (int, error) {
+	s.warning = string(text)
+	s.cancel()
+	return len(text), nil
+}
+
+// With a missing TMPDIR, a load warns as soon as it tries to warm the memory.
 func TestEveryLoadThatWritesMuchWarmsTheMemory(t *testing.T) {
-	local := &target{name: embeddedName, pid: os.Getpid(), addr: gatewaytest.Start(t)}
+	local := &target{name: embeddedName, local: true, addr: gatewaytest.Start(t)}
 	t.Setenv("TMPDIR", filepath.Join(t.TempDir(), "missing"))
 	d := comparison{options: defaults()}
 	d.bytes = 2 * smallLoad
@@ -52,6 +72,10 @@ func TestEveryLoadThatWritesMuchWarmsTheMemory(t *testing.T) {
 		if row.name == "latency" || row.name == "transactions" {
 			continue
 		}
-		require.ErrorContains(t, row.run(d, t.Context(), local, discard(local)), "warm the memory", row.name)
+		ctx, cancel := context.WithCancel(t.Context())
+		stop := &stopAtWarning{cancel: cancel}
+		d.warnings = stop
+		require.ErrorIs(t, row.run(d, ctx, local, discard(local)), context.Canceled, row.name)
+		require.Contains(t, stop.warning, "warm the memory", row.name)
 	}
 }

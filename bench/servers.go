@@ -48,7 +48,7 @@ func newLocalServer(name, binary string) (*localServer, error) {
 		s.port.Release()
 		return nil, err
 	}
-	s.target = &target{name: name, addr: s.port.Address, shown: binary}
+	s.target = &target{name: name, addr: s.port.Address, shown: binary, local: true}
 	// In a group of its own it survives Ctrl-C, until bench has finished with it.
 	s.cmd.Dir, s.cmd.SysProcAttr = s.dir, &syscall.SysProcAttr{Setpgid: true}
 	return s, nil

@@ -1,10 +1,12 @@
 package main
 
 import (
+	"cmp"
+	"context"
 	"fmt"
 	"net"
+	"net/netip"
 	"os"
-	"path/filepath"
 	"strconv"
 	"strings"
 
@@ -18,7 +20,8 @@ type target struct {
 	shown   string // addr as it was given
 	access  access
 	start   string // command that starts it, for the measurement startup
-	pid     int    // 0 when its process is not found on this machine
+	local   bool   // it listens on this machine
+	pid     int    // 0 when its process is not on this machine, or belongs to another user
 	iggyPID int    // of the Iggy server behind a gateway; 0 if there is none on this machine
 	data    string // directory with its records; "": unknown
 	metrics string // URL from which the requests to Iggy are counted; "": none
@@ -31,66 +34,42 @@ func (t *target) port() int {
 	return n
 }
 
-// find looks in Linux's /proc for the process that listens on the target's port, and for an Iggy server
-// that this process is connected to. On other systems, nothing about the processes is measured.
+// find looks in Linux's /proc for the socket that listens at the target's address, for its process, and for an
+// Iggy server that this process is connected to. On other systems, nothing about the processes is measured.
 func (t *target) find() {
-	if t.port() == 0 {
+	sockets := tcpSockets()
+	owners := socketOwners()
+	listener, found := sockets.listenerAt(t.addresses()...)
+	t.local = found
+	t.pid = owners[listener.link]
+	t.iggyPID = 0
+	if t.pid == 0 {
 		return
 	}
-	sockets, owners := tcpSockets(), socketOwners()
-	listeners := map[int]int{} // process by port
 	for _, s := range sockets {
-		if s.listening && owners[s.link] != 0 {
-			listeners[s.localPort] = owners[s.link]
+		if owners[s.link] != t.pid {
+			continue
+		}
+		peer, _ := sockets.listenerAt(s.remote)
+		if pid := owners[peer.link]; pid != t.pid && isIggyProcess(pid) {
+			t.iggyPID = pid
 		}
 	}
-	t.pid, t.iggyPID = listeners[t.port()], 0
-	for _, s := range sockets {
-		if peer := listeners[s.remotePort]; t.pid != 0 && owners[s.link] == t.pid && peer != t.pid && isIggyProcess(peer) {
-			t.iggyPID = peer
-		}
+}
+
+// addresses resolves the target's host. If that fails, it returns none, and the clients report the error.
+func (t *target) addresses() (resolved []netip.AddrPort) {
+	host, _, _ := net.SplitHostPort(t.addr)
+	ips, _ := net.DefaultResolver.LookupNetIP(context.Background(), "ip", cmp.Or(host, "localhost"))
+	for _, ip := range ips {
+		resolved = append(resolved, netip.AddrPortFrom(ip.Unmap(), uint16(t.port())))
 	}
+	return resolved
 }
 
 func isIggyProcess(pid int) bool {
 	name, _ := os.ReadFile(fmt.Sprintf("/proc/%d/comm", pid))
 	return strings.HasPrefix(string(name), "iggy")
-}
-
-// tcpSocket is a line of /proc/net/tcp.
-type tcpSocket struct {
-	link                  string // as a file descriptor in /proc names the socket
-	localPort, remotePort int
-	listening             bool
-}
-
-func tcpSockets() (sockets []tcpSocket) {
-	port := func(address string) int {
-		_, hex, _ := strings.Cut(address, ":")
-		n, _ := strconv.ParseUint(hex, 16, 16)
-		return int(n)
-	}
-	for _, file := range []string{"/proc/net/tcp", "/proc/net/tcp6"} {
-		table, _ := os.ReadFile(file)
-		for line := range strings.Lines(string(table)) {
-			if col := strings.Fields(line); len(col) > 9 {
-				sockets = append(sockets, tcpSocket{"socket:[" + col[9] + "]", port(col[1]), port(col[2]), col[3] == "0A"})
-			}
-		}
-	}
-	return sockets
-}
-
-// socketOwners returns a process for each open socket, by its link.
-func socketOwners() map[string]int {
-	owners := map[string]int{}
-	fds, _ := filepath.Glob("/proc/[0-9]*/fd/*")
-	for _, fd := range fds {
-		if link, err := os.Readlink(fd); err == nil && strings.HasPrefix(link, "socket:") {
-			owners[link], _ = strconv.Atoi(strings.Split(fd, "/")[2])
-		}
-	}
-	return owners
 }
 
 // resident returns the server's resident memory in bytes.
