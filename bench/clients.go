@@ -212,10 +212,12 @@ func (d clientsRun) repeatUntilCompiled(ctx context.Context, t *target, o operat
 // measure runs one round. It leaves out the CPU time of a JIT compiler, and returns its share.
 func (d clientsRun) measure(ctx context.Context, t *target, o operation, put sink) (jitShare float64, _ error) {
 	jitBefore, before := t.jitCPU(), t.cpuByRole()
+	begin := time.Now()
 	count, err := o.repeat(ctx, d.duration)
 	if err != nil {
 		return 0, fmt.Errorf("%s against %s: %w", o.name, t.name, err)
 	}
+	elapsed := time.Since(begin)
 	used := usage{servers: t.cpuSince(before)}
 	jit := max(0, t.jitCPU()-jitBefore)
 	jitShare = jit.Seconds() / used.servers[serverRole].Seconds()
@@ -223,6 +225,10 @@ func (d clientsRun) measure(ctx context.Context, t *target, o operation, put sin
 	used.putServerCPU(o.name+",", "µs", 1e6/float64(count), put)
 	if jitBefore > 0 {
 		put(o.name+", JIT left out", "%", 100*jitShare)
+	}
+	// A server that falls short of the rate was saturated, so its CPU time is not that of a light load.
+	if o.rate > 0 {
+		put(o.name+", reached", "1/s", float64(count)/elapsed.Seconds())
 	}
 	return jitShare, nil
 }

@@ -4,6 +4,7 @@ import (
 	"os"
 	"runtime"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -45,6 +46,22 @@ func TestClientLoadsReportTheirCostAndCleanUp(t *testing.T) {
 		require.NotContains(t, *topic.Topic, "bench")
 	}
 	require.ErrorIs(t, c.do(createTopicsRequest(1, "no spaces")), kerr.InvalidTopicException, "a refusal does not count as work")
+}
+
+func TestLightLoadReportsTheRateThatItReached(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		slow := func() error {
+			time.Sleep(10 * time.Millisecond)
+			return nil
+		}
+		var d clientsRun
+		d.duration = time.Millisecond
+		got := map[string]float64{}
+		put := func(figure, _ string, value float64) { got[figure] = value }
+		_, err := d.measure(t.Context(), &target{}, operation{name: "slow", steps: []step{slow}, perStep: 1, rate: lightRate}, put)
+		require.NoError(t, err)
+		require.InDelta(t, 100, got["slow, reached"], 1)
+	})
 }
 
 func TestClientsArguments(t *testing.T) {

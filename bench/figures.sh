@@ -22,12 +22,12 @@
 #   filtered    24 readers of a filtered topic's backlog, beside a producer and a consumer of the newest batch
 #
 # Without a PART, all run, which takes over an hour and a half on two cores. ROUNDS is 4 by default. A load whose rounds last
-# under a second gets twice as many, and Java's slow producer about half. bench rounds these numbers up, so that each server
-# goes first equally often.
+# under a second gets twice as many, and Java's slow producer half as many plus one. bench rounds these numbers up to a multiple
+# of the number of servers, so that each goes first equally often.
 # BASELINE may name another kafka-gateway program, such as the last release. The parts clients, rarer, growth and validated
 # compare the gateway with it, and the comparisons of formats run it on Iggy in the batch format.
 # GATEWAY and BENCH may name programs that are already built.
-# The part stock requires the Python package confluent-kafka.
+# The parts stock and noise require the Python package confluent-kafka.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
@@ -197,6 +197,9 @@ growth() {
 noise() {
 	local twins=(-baseline "$gateway" -servers 'embedded,baseline-embedded')
 	formats embedded "${twins[@]}" -only 1k -bytes 512000000
+	formats embedded "${twins[@]}" -only zstd-16k -bytes 80000000 -rounds "$many_rounds"
+	formats embedded "${twins[@]}" -only stock-12 -bytes 150000000 -java "$java" -rounds "$few_rounds"
+	formats embedded "${twins[@]}" -only stock-12 -bytes 250000000 -librdkafka 'python3 bench/librdkafka-perf-test.py'
 	formats embedded "${twins[@]}" -only latency
 	operations "${twins[@]}" -only produce,produce-light,fanout
 }
