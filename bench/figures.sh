@@ -119,15 +119,17 @@ operations() {
 	"$bench" clients -iggy "$IGGY_SERVER_0_9" -gateway "$gateway" -baseline "${BASELINE:-}" -rounds "$rounds" -duration 200ms "$@"
 }
 
-# Latency is measured in a command of its own. Two seconds after a large load, a virtual machine can stall while it
+# Latency is measured first, in a command of its own. Two seconds after a large load, a virtual machine can stall while it
 # returns that load's memory to its host, which would raise the p99 of whichever server comes next.
+# Its many small requests also warm Kafka up. A large load has too few Fetch requests for the JVM to compile their code.
 
 defaults() {
 	start_kafka "$work/kafka-defaults"
 	local compare=(formats 'embedded,batch,record' -kafka 127.0.0.1:19092)
+	"${compare[@]}" -only latency,transactions -warmup 8
+	"${compare[@]}" -only 1k -bytes 512000000
+	"${compare[@]}" -only 100b -bytes 512000000 -records 1600000
 	"${compare[@]}" -only zstd-1m,zstd-16k -bytes 80000000 -rounds "$many_rounds"
-	"${compare[@]}" -only 100b,1k -bytes 512000000 -records 1600000
-	"${compare[@]}" -only latency,transactions
 }
 
 stock() {
@@ -154,9 +156,9 @@ production() {
 		log.flush.interval.messages=1
 	local secure=(-production -cert "$work/tls.crt" -key "$work/tls.key" -user bench -password-file "$work/password"
 		-kafka sasl_ssl://127.0.0.1:19092)
-	formats embedded,batch,record "${secure[@]}" -only zstd-16k -bytes 40000000 -rounds "$many_rounds"
+	formats embedded,batch,record "${secure[@]}" -only latency,transactions -warmup 8
 	formats embedded,batch,record "${secure[@]}" -only 1k -bytes 320000000
-	formats embedded,batch,record "${secure[@]}" -only latency,transactions
+	formats embedded,batch,record "${secure[@]}" -only zstd-16k -bytes 40000000 -rounds "$many_rounds"
 	operations "${secure[@]}" -only connect
 }
 
