@@ -68,6 +68,11 @@ func parseSocketAddress(text string) netip.AddrPort {
 	return netip.AddrPortFrom(ip.Unmap(), uint16(port))
 }
 
+// listeners returns the listening sockets, which are few even where a server has thousands of connections.
+func (sockets socketTable) listeners() socketTable {
+	return slices.DeleteFunc(slices.Clone(sockets), func(s tcpSocket) bool { return !s.listening })
+}
+
 // listenerAt returns a socket that accepts connections to one of the addresses.
 func (sockets socketTable) listenerAt(addresses ...netip.AddrPort) (_ tcpSocket, found bool) {
 	for _, s := range sockets {

@@ -39,7 +39,8 @@ func (t *target) port() int {
 func (t *target) find() {
 	sockets := tcpSockets()
 	owners := socketOwners()
-	listener, found := sockets.listenerAt(t.addresses()...)
+	listeners := sockets.listeners()
+	listener, found := listeners.listenerAt(t.addresses()...)
 	t.local = found
 	t.pid = owners[listener.link]
 	t.iggyPID = 0
@@ -50,7 +51,7 @@ func (t *target) find() {
 		if owners[s.link] != t.pid {
 			continue
 		}
-		peer, _ := sockets.listenerAt(s.remote)
+		peer, _ := listeners.listenerAt(s.remote)
 		if pid := owners[peer.link]; pid != t.pid && isIggyProcess(pid) {
 			t.iggyPID = pid
 		}
