@@ -119,9 +119,10 @@ operations() {
 	"$bench" clients -iggy "$IGGY_SERVER_0_9" -gateway "$gateway" -baseline "${BASELINE:-}" -rounds "$rounds" -duration 200ms "$@"
 }
 
-# Latency is measured first, in a command of its own. Two seconds after a large load, a virtual machine can stall while it
+# Latency is measured in a command of its own. Two seconds after a large load, a virtual machine can stall while it
 # returns that load's memory to its host, which would raise the p99 of whichever server comes next.
-# Its many small requests also warm Kafka up. A large load has too few Fetch requests for the JVM to compile their code.
+# In the parts defaults and production it comes first, because its many small requests also warm Kafka up.
+# A large load has too few Fetch requests for the JVM to compile their code.
 
 defaults() {
 	start_kafka "$work/kafka-defaults"
