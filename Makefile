@@ -58,7 +58,7 @@ test-race test-race-short test-clients test-scale-out test-replaced lint-cgo: CG
 # synctests lets franz-go run in virtual time. `make build` lacks it, so franz-go's client and its few importers differ.
 TAGS := synctests,$(BUILD_TAGS)
 test test-system test-race test-race-short test-clients test-clients-short test-iggy test-rust test-stress test-scale-out \
-	test-replaced test-compat simulate mutants mutate mutate-store generate test-upgrade test-iggy-commands lint-%: GOFLAGS += -tags=$(TAGS)
+	test-replaced simulate mutants mutate mutate-store generate test-upgrade test-iggy-commands lint-%: GOFLAGS += -tags=$(TAGS)
 
 # select names the tests that a target adds to `make test`, or the packages of a tier.
 select = $(or $(shell GOGC=400 CGO_ENABLED=0 GOFLAGS='$(GOFLAGS)' $(SHELL_GO) run ./internal/test/selecttests $(1)),$(error cannot select the tests))
@@ -71,7 +71,7 @@ packages-with = $(sort $(dir $(shell $(FIND_GO) -name '*_test.go' -exec grep -lE
 
 .DEFAULT_GOAL := help
 .PHONY: test test-system test-full test-race test-race-short test-clients test-clients-short test-iggy test-rust test-stress test-scale-out
-.PHONY: help build dist run test-replaced test-compat simulate mutants mutate mutate-store lint lint-cgo generate tidy fuzz bench clean
+.PHONY: help build dist run test-replaced simulate mutants mutate mutate-store lint lint-cgo generate tidy fuzz bench clean
 .PHONY: install-clients test-upgrade test-iggy-commands test-iggy-images lint-format lint-modules lint-darwin lint-windows lint-vet lint-analyzers lint-workflows
 
 help: ## list the targets
@@ -117,7 +117,7 @@ test-system: $(PROGRESS) .cache/examples/go.work ## the packages that link the w
 	@echo 'All tests passed.'
 
 test-full: ## every check for a release, or for a change to storage or leases; needs the real Iggy servers of test-iggy
-	$(MAKE) -j1 --keep-going test test-system lint lint-cgo lint-workflows test-compat test-race test-clients test-iggy simulate mutants
+	$(MAKE) -j1 --keep-going test test-system lint lint-cgo lint-workflows test-race test-clients test-iggy simulate mutants
 
 # The race detector otherwise sleeps for a second at the exit of every process. It also remaps the shadow memory of
 # each large allocation instead of overwriting it, and the page faults double the CPU time of the Iggy store's tests.
@@ -136,7 +136,7 @@ install-clients: ## install the programs that the tests of clients, alerts and t
 
 # `make test-clients` has these tests too, and those of the earlier releases.
 test-upgrade: ## the latest release: a rolling upgrade from it, a rollback to it, and its examples; needs the Git history
-	$(SERVERS) $(TEST) -tags $(TAGS),clients -run '^(TestRollingUpgrade|TestRollbackToLatestRelease)$$|^TestExamplesOfReleases$$/^$(RELEASE)$$' \
+	$(SERVERS) $(TEST) -tags $(TAGS),clients -run '^(TestRollingUpgrade|TestRollbackToLatestRelease|TestExamplesOfLatestRelease)$$' \
 		./clienttest/failover ./internal/test/compat
 
 # With CI=true a missing runtime fails its tests instead of skipping them.
@@ -232,9 +232,6 @@ mutate: ## list the small changes to the packages PKG that no test notices, and 
 
 mutate-store: ## the same for the whole embedded store
 	$(MUTATE) -split '^Test(Scenarios|Durability|Conform(/[^/]*)?)$$' ./core/backend/embedded/...
-
-test-compat: ## compare the exported Go API with the last release
-	scripts/check-api.sh
 
 lint: lint-format lint-modules lint-darwin lint-windows lint-vet lint-analyzers ## gofmt, go mod tidy, type checks for macOS and Windows, go vet, staticcheck and gosec
 

@@ -32,7 +32,10 @@
 // # Packages for plugins
 //
 // Most plugins need only a few of these. Each package in the directory handlers serves one Kafka
-// API. The other public packages stay compatible too, but exist for the gateway itself.
+// API. The other public packages exist for the gateway itself.
+//
+// A program that follows the manual, the examples and the comments of the packages below keeps working
+// with the next release, unless that release gives an upgrade step. Any other exported name may change.
 //
 // To run a gateway:
 //

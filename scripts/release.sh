@@ -52,7 +52,7 @@ else
 	[ -z "$(notes Unreleased)" ] || fail "this source is newer than release $version, because the changelog has unreleased changes; $help"
 	commit=$(notes "$version" | sed -n 's/^Commit \([0-9a-f]*\)\.$/\1/p')
 	[ -n "$commit" ] || fail "the changelog names no commit for release $version; $help"
-	[ -e "internal/test/compat/testdata/$commit/api.gz" ] || fail "commit $commit is not recorded; $help"
+	[ -d "internal/test/compat/testdata/$commit" ] || fail "commit $commit is not recorded; $help"
 fi
 
 dist=${DIST:-dist}

@@ -24,7 +24,7 @@ jobs:
           - lint-format lint-modules lint-darwin lint-windows lint-vet
           - lint-analyzers
           - test
-          - test-compat test-upgrade
+          - test-upgrade
           - install-clients test-clients-short
           - test-race-short
           - install-clients test-system

@@ -7,8 +7,8 @@
 // never changes.
 //
 // With the build tag clients, the tests also take releases from the Git history.
-// They run their examples against the working tree, and their gateways on later data.
-// `make test-upgrade` does that for the latest release.
+// They run their gateways on later data, and the latest one's examples against the working tree.
+// `make test-upgrade` has the tests of the latest release.
 //
 // To record the working tree, or with -gateway and -source another release:
 //

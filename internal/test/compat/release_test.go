@@ -20,12 +20,6 @@ func TestAllNameTheSameRelease(t *testing.T) {
 	require.Contains(t, readFile(t, "../../../deploy/helm/kafka-gateway/Chart.yaml"), "version: "+release.Latest+"\nappVersion: "+release.Latest+"\n")
 	require.Contains(t, readFile(t, "../../../docs/upgrading.md"), "The newest release is "+release.Latest)
 	require.Contains(t, current().run(t, "version"), "kafka-gateway v"+release.Latest)
-	var recorded []string
-	for _, api := range recordings(t, "api.gz") {
-		recorded = append(recorded, filepath.Base(filepath.Dir(api)))
-	}
-	require.ElementsMatch(t, releasetest.All, recorded)
-	require.Contains(t, recorded, releasetest.Latest)
 }
 
 // TestRecord passes although it skips the parts whose Iggy server is missing.
@@ -33,7 +27,7 @@ func TestLatestRecordingIsWhole(t *testing.T) {
 	t.Parallel()
 	for _, commit := range releasetest.All {
 		parts, err := os.ReadDir(filepath.Join("testdata", commit))
-		require.NoError(t, err)
+		require.NoError(t, err, "the release is not recorded")
 		for _, part := range parts {
 			_, err := os.Stat(filepath.Join("testdata", releasetest.Latest, part.Name()))
 			require.NoError(t, err, "release %s has this part", commit)

@@ -1,11 +1,9 @@
 package repository
 
 import (
-	"compress/gzip"
 	"go/ast"
 	"go/parser"
 	"go/token"
-	"io"
 	"io/fs"
 	"os"
 	"path"
@@ -176,45 +174,23 @@ func TestOrdinaryTestsDoNotLinkTheGateway(t *testing.T) {
 	}
 }
 
-// newPublicPackages has the reason why each public package that no release has is not internal.
-var newPublicPackages = map[string]string{}
-
-// A released package can never be changed or removed. Handlers are public so that programs can choose among them.
-func TestNewPublicPackagesHaveAReason(t *testing.T) {
-	released := releasedPackages(t)
+// Handlers are public so that programs can choose among them. Any other package is public only if plugins need it.
+func TestPublicPackagesAreListed(t *testing.T) {
+	var public []string
 	for _, file := range goFiles(t) {
 		folder := path.Dir(file)
 		hidden := slices.ContainsFunc(strings.Split(folder, "/"), func(name string) bool { return name == "internal" || name == "testdata" })
 		if hidden || strings.HasSuffix(file, "_test.go") || within(folder, "examples") || path.Dir(folder) == "handlers" {
 			continue
 		}
-		if released[path.Join(modulePath, folder)] || newPublicPackages[folder] != "" {
-			continue
-		}
 		// A command, or a comment on a directory of tests, has no API.
 		if source := parse(t, file, parser.SkipObjectResolution); source.Name.Name != "main" && len(source.Decls) > 0 {
-			t.Errorf("%s is in a new public package: move it below an internal directory, or give the reason in newPublicPackages", file)
+			public = append(public, folder)
 		}
 	}
-}
-
-// releasedPackages returns the import paths in the recorded APIs. In their export data, a string follows its length.
-func releasedPackages(t *testing.T) map[string]bool {
-	recorded := glob(t, "internal/test/compat/testdata/*/api.gz")
-	require.NotEmpty(t, recorded)
-	released := map[string]bool{}
-	for _, file := range recorded {
-		unzipped, err := gzip.NewReader(strings.NewReader(Read(t, file)))
-		require.NoError(t, err)
-		api, err := io.ReadAll(unzipped)
-		require.NoError(t, err)
-		for _, at := range regexp.MustCompile(regexp.QuoteMeta(modulePath)).FindAllIndex(api, -1) {
-			if start := at[0]; start > 0 {
-				released[string(api[start:min(start+int(api[start-1]), len(api))])] = true
-			}
-		}
-	}
-	return released
+	slices.Sort(public)
+	listed := strings.Fields(Read(t, "internal/test/repository/public-packages.txt"))
+	require.Equal(t, listed, slices.Compact(public), "move a new package below an internal directory, or list it if plugins need it")
 }
 
 // What runs before main cannot be tested, ordered or left out.

@@ -16,7 +16,7 @@ import (
 )
 
 var defaultSteps = []string{
-	"install-clients", "lint-format", "lint-modules", "lint-darwin", "lint-windows", "test-compat", "lint-vet", "test",
+	"install-clients", "lint-format", "lint-modules", "lint-darwin", "lint-windows", "lint-vet", "test",
 	"lint-analyzers", "test-upgrade", "test-clients-short", "test-race-short", "test-system",
 }
 
