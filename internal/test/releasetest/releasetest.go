@@ -31,12 +31,13 @@ const (
 	V100RC5 = "2626d050"
 	V100RC6 = "b0f470d1"
 	V100RC7 = "810705dd"
+	V100RC8 = "e1d83055"
 	// Latest is the commit of release.Latest.
-	Latest = V100RC7
+	Latest = V100RC8
 )
 
 // All has every release, the oldest first.
-var All = []string{V010, V020, V030, V040, V050, V060, V070, V080, V100RC1, V100RC2, V100RC3, V100RC4, V100RC5, V100RC6, V100RC7}
+var All = []string{V010, V020, V030, V040, V050, V060, V070, V080, V100RC1, V100RC2, V100RC3, V100RC4, V100RC5, V100RC6, V100RC7, V100RC8}
 
 // Build returns the path of a commit's gateway, which it builds unless the cache has it.
 func Build(t *testing.T, commit string) string {
