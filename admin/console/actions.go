@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net"
 	"net/http"
 	"net/url"
 	"slices"
@@ -13,15 +12,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/iggykafka/gateway/admin/internal/userclient"
 	"github.com/iggykafka/gateway/admin/internal/viewer"
 	"github.com/iggykafka/gateway/core/backend"
-	"github.com/iggykafka/gateway/core/security"
 	"github.com/iggykafka/gateway/internal/protocol"
 )
-
-// maxForm is the size of a submitted form, in bytes. It fits a record of 1 MiB in URL encoding.
-const maxForm = 4 << 20
 
 // Actions lets the console change topics and groups. With the zero value, it is read-only.
 type Actions struct {
@@ -39,25 +33,30 @@ func (a Actions) reasonsOff() []string {
 }
 
 // action is a form, and the Kafka request that submitting it sends. load reads what the form shows, and runs for
-// both GET and POST. perform sends the request, whose authorization decides whether the user is permitted.
+// both GET and POST. perform sends the request, whose authorization decides whether the user is permitted. report
+// describes a success, on the page that it redirects to.
 type action struct {
 	menuItem
 	load    func(context.Context, *http.Request, *actionPage) error
 	perform func(*actionPage, context.Context, kmsg.Requestor) error
+	report  reporter
 }
+
+// producePath is the one action whose result has a new form, for the next record.
+const producePath = "produce"
 
 func allActions(topics topicActions, groups groupActions, records recordActions) []action {
 	return []action{
-		{menuItem{"create-topic", "Create a topic", "topics", kmsg.ACLOperationCreate}, topics.loadNewTopic, (*actionPage).createTopic},
-		{menuItem{"produce", "Produce a record", "topic", write}, records.loadProduce, (*actionPage).produce},
-		{menuItem{"send-again", "Send a record again", "topic", ofRecord}, records.loadResend, (*actionPage).resend},
-		{menuItem{"edit-configs", "Edit configs", "topic", kmsg.ACLOperationAlterConfigs}, topics.loadConfigs, (*actionPage).editConfigs},
-		{menuItem{"add-partitions", "Add partitions", "topic", kmsg.ACLOperationAlter}, topics.loadTopic, (*actionPage).addPartitions},
-		{menuItem{"empty-topic", "Empty the topic", "topic", kmsg.ACLOperationDelete}, topics.loadEmpty, (*actionPage).emptyTopic},
-		{menuItem{"delete-topic", "Delete the topic", "topic", kmsg.ACLOperationDelete}, topics.loadTopic, (*actionPage).deleteTopic},
-		{menuItem{"reset-offsets", "Reset offsets", "group", read}, groups.loadReset, (*actionPage).resetOffsets},
-		{menuItem{"skip-record", "Skip a record", "group", ofRecord}, groups.loadSkip, (*actionPage).skipRecord},
-		{menuItem{"delete-group", "Delete the group", "group", kmsg.ACLOperationDelete}, groups.loadGroup, (*actionPage).deleteGroup},
+		{menuItem{"create-topic", "Create a topic", "topics", kmsg.ACLOperationCreate}, topics.loadNewTopic, (*actionPage).createTopic, topics.reportCreated},
+		{menuItem{producePath, "Produce a record", "topic", write}, records.loadProduce, (*actionPage).produce, records.reportStored},
+		{menuItem{"send-again", "Send a record again", "topic", ofRecord}, records.loadResend, (*actionPage).resend, records.reportStored},
+		{menuItem{"edit-configs", "Edit configs", "topic", kmsg.ACLOperationAlterConfigs}, topics.loadConfigs, topics.editConfigs, topics.reportConfigs},
+		{menuItem{"add-partitions", "Add partitions", "topic", kmsg.ACLOperationAlter}, topics.loadTopic, (*actionPage).addPartitions, reportPartitions},
+		{menuItem{"empty-topic", "Empty the topic", "topic", kmsg.ACLOperationDelete}, topics.loadEmpty, (*actionPage).emptyTopic, reportEmptied},
+		{menuItem{"delete-topic", "Delete the topic", "topic", kmsg.ACLOperationDelete}, topics.loadTopic, (*actionPage).deleteTopic, reportDeleted},
+		{menuItem{"reset-offsets", "Reset offsets", "group", read}, groups.loadReset, (*actionPage).resetOffsets, reportReset},
+		{menuItem{"skip-record", "Skip a record", "group", ofRecord}, groups.loadSkip, (*actionPage).skipRecord, groups.reportSkipped},
+		{menuItem{"delete-group", "Delete the group", "group", kmsg.ACLOperationDelete}, groups.loadGroup, (*actionPage).deleteGroup, reportDeleted},
 	}
 }
 
@@ -68,13 +67,17 @@ type actionPage struct {
 	Form      url.Values // the fields as they were typed; a link can prefill them only from a stored record
 	Submitted bool
 	Off       []string
-	// Done is the message of a success, and Next is the page that shows its effect. An action may set them before it
-	// knows its result, so both are ignored if there is a Problem.
-	Done    string
-	Next    choice
-	Problem error
-	// outcome takes the place of Done for an action that must not be repeated; see outcome.go.
+	// Token lets the form work once; see submissions.go. TopicID ties it to the topic that has the Name now.
+	Token, TopicID string
+	Problem        error
+	// outcome has the parameters of the URL that a success redirects to; see outcome.go.
 	outcome url.Values
+	// Done is the message of a success, and Next is the page that shows its effect. Repeated is set if the success
+	// is that of an earlier post of the form.
+	Done     string
+	Next     choice
+	Repeated bool
+	Saved    []configRow
 
 	Topic   backend.Topic
 	Configs topicConfigs
@@ -87,42 +90,6 @@ type actionPage struct {
 	Obstacle error
 	// led has the topic's partition indexes, by the ID of the gateway that leads them.
 	led map[int32][]int32
-}
-
-// form builds an action's form and, for a POST, performs it. Nothing else uses the client.
-func (a Actions) form(act action) builder {
-	return func(ctx context.Context, r *http.Request) (any, error) {
-		r.Body = http.MaxBytesReader(nil, r.Body, maxForm)
-		unreadable := r.ParseForm()
-		p := &actionPage{menuItem: act.menuItem, Name: r.URL.Query().Get("name"), Form: r.PostForm, Submitted: r.Method == http.MethodPost}
-		p.Off = a.reasonsOff()
-		if len(p.Off) > 0 {
-			return p, nil
-		}
-		if err := act.load(ctx, r, p); err != nil {
-			return nil, err
-		}
-		if unreadable != nil {
-			p.Problem = fmt.Errorf("the form cannot be read: %w", unreadable)
-		} else if p.Submitted && p.Problem == nil {
-			ctx, cancel := context.WithTimeout(asUser(r), userclient.Timeout) // longer than that of a page
-			defer cancel()
-			p.Problem = act.perform(p, ctx, a.Client)
-		}
-		if p.Problem == nil && p.outcome != nil {
-			return redirect(linkWith(p.Path, p.outcome, "name", p.Name)), nil
-		}
-		return p, nil
-	}
-}
-
-// asUser returns the request's context. Without a login, its user is anonymous.
-func asUser(r *http.Request) context.Context {
-	if viewer.From(r.Context()) != nil {
-		return r.Context()
-	}
-	host, _, _ := net.SplitHostPort(r.RemoteAddr)
-	return viewer.Policy{}.With(r.Context(), security.Requester{Principal: security.Anonymous, Host: host, Listener: viewer.Listener, ClientID: viewer.Listener})
 }
 
 // confirm checks that the user has typed the name of what is to be deleted.
@@ -195,26 +162,30 @@ func (r *refusal) Error() string {
 }
 func (r *refusal) Unwrap() error { return r.code }
 
-func (p *actionPage) failedWith(causes ...error) bool {
-	return slices.ContainsFunc(causes, func(cause error) bool { return errors.Is(p.Problem, cause) })
+func isAny(err error, causes ...error) bool {
+	return slices.ContainsFunc(causes, func(cause error) bool { return errors.Is(err, cause) })
 }
 
 // Uncertain reports whether the action may have taken effect although it has failed.
-func (p *actionPage) Uncertain() bool {
-	return p.failedWith(backend.ErrOutcomeUnknown, context.DeadlineExceeded, context.Canceled, kerr.RequestTimedOut, kerr.KafkaStorageError,
+func (p *actionPage) Uncertain() bool { return isUncertain(p.Problem) }
+
+func isUncertain(err error) bool {
+	return isAny(err, backend.ErrOutcomeUnknown, context.DeadlineExceeded, context.Canceled, kerr.RequestTimedOut, kerr.KafkaStorageError,
 		kerr.UnknownServerError, kerr.NotLeaderForPartition, kerr.CoordinatorLoadInProgress, kerr.CoordinatorNotAvailable, kerr.NotCoordinator)
 }
 
 func (p *actionPage) status() int {
 	switch {
 	case len(p.Off) > 0, errors.As(p.Problem, new(*viewer.Denied)),
-		p.failedWith(kerr.TopicAuthorizationFailed, kerr.GroupAuthorizationFailed, kerr.ClusterAuthorizationFailed):
+		isAny(p.Problem, kerr.TopicAuthorizationFailed, kerr.GroupAuthorizationFailed, kerr.ClusterAuthorizationFailed):
 		return http.StatusForbidden
 	case p.Problem == nil:
 		return http.StatusOK
-	case p.failedWith(kerr.ThrottlingQuotaExceeded):
+	case isAny(p.Problem, kerr.ThrottlingQuotaExceeded):
 		return http.StatusTooManyRequests
-	case p.Uncertain(), p.failedWith(backend.ErrUnavailable), kerr.IsRetriable(p.Problem):
+	case p.Question() != nil, isAny(p.Problem, errFormUsed, errFormExpired, errOtherTopic):
+		return http.StatusConflict
+	case p.Uncertain(), isAny(p.Problem, backend.ErrUnavailable), kerr.IsRetriable(p.Problem):
 		return http.StatusServiceUnavailable
 	}
 	return http.StatusBadRequest

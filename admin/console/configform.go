@@ -20,6 +20,8 @@ import (
 // This file has the config fields of the forms that create and edit a topic. Each config has two fields: set.NAME is
 // the value that the user edits, and was.NAME is the value that the form first showed.
 
+type configChange = kmsg.IncrementalAlterConfigsRequestResourceConfig
+
 // editableConfigs returns the configs that a form has fields for.
 func editableConfigs(catalog *topicconfig.Catalog, t backend.Topic) topicConfigs {
 	isMirrorSource := func(row configRow) bool { return row.Name == topicconfig.MirrorSource } // clearing it would promote the mirror
@@ -93,19 +95,19 @@ func (ta topicActions) loadConfigs(ctx context.Context, r *http.Request, p *acti
 
 // changedConfigs returns the fields that differ from what the form has shown, so that a change
 // that someone else has made meanwhile is not undone. An empty field deletes the override.
-func (p *actionPage) changedConfigs() (changes []kmsg.IncrementalAlterConfigsRequestResourceConfig, err error) {
-	for _, row := range slices.Concat(p.Configs.Effective, p.Configs.Inert) {
+func (p *actionPage) changedConfigs() (changes []configChange, err error) {
+	for _, row := range p.Configs.all() {
 		switch value := strings.TrimSpace(p.Form.Get("set." + row.Name)); value {
 		case p.Form.Get("was." + row.Name):
 		case "":
-			changes = append(changes, kmsg.IncrementalAlterConfigsRequestResourceConfig{Name: row.Name, Op: kmsg.IncrementalAlterConfigOpDelete})
+			changes = append(changes, configChange{Name: row.Name, Op: kmsg.IncrementalAlterConfigOpDelete})
 		default:
 			if strings.EqualFold(value, unlimited) {
 				value = row.noLimit()
 			} else if value, err = parse.KafkaConfig(row.Name, value); err != nil {
 				return nil, fmt.Errorf("%s: %w", row.Name, err)
 			}
-			changes = append(changes, kmsg.IncrementalAlterConfigsRequestResourceConfig{Name: row.Name, Op: kmsg.IncrementalAlterConfigOpSet, Value: &value})
+			changes = append(changes, configChange{Name: row.Name, Op: kmsg.IncrementalAlterConfigOpSet, Value: &value})
 		}
 	}
 	return changes, nil

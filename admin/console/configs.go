@@ -1,6 +1,7 @@
 package console
 
 import (
+	"cmp"
 	"fmt"
 	"math"
 	"path"
@@ -33,6 +34,8 @@ var configColumns = columns[configRow]{
 // topicConfigs are the configs of a topic. Inert has those that have no effect in the gateway and that the topic
 // does not override. Effective has all others.
 type topicConfigs struct{ Effective, Inert []configRow }
+
+func (c topicConfigs) all() []configRow { return slices.Concat(c.Effective, c.Inert) }
 
 // configsOf returns a topic's configs, with the common ones first and the others by name.
 func configsOf(catalog *topicconfig.Catalog, t backend.Topic) (configs topicConfigs) {
@@ -105,6 +108,9 @@ func (row configRow) Readable() string {
 	}
 	return row.Value
 }
+
+// Shown returns the value for a sentence.
+func (row configRow) Shown() string { return cmp.Or(row.WithUnit(), row.Value, "empty") }
 
 // WithUnit returns a duration or a size for reading, such as 7 days. It is empty for other values.
 func (row configRow) WithUnit() string {

@@ -88,12 +88,13 @@ type Sources struct {
 
 // parts are the sources that only [Module] provides. All are optional.
 type parts struct {
-	registry   *schemas.Registry // without it, records are not decoded
-	replicas   replicastatus.Reporter
-	problems   problem.Lister
-	registries registryAddresses
-	dev        bool
-	faults     *faults.Rules
+	registry      *schemas.Registry // without it, records are not decoded
+	replicas      replicastatus.Reporter
+	problems      problem.Lister
+	registries    registryAddresses
+	dev           bool
+	faults        *faults.Rules
+	groupSettings coordinator.GroupSettings
 	// protected reports whether a topic belongs to the schema registry. It may be nil.
 	protected func(backend.Topic) bool
 	// These are nil if this gateway is the only active one.

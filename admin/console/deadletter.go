@@ -4,11 +4,13 @@ import (
 	"context"
 	"encoding/binary"
 	"math"
+	"net/url"
 	"strconv"
 
 	"github.com/iggykafka/gateway/admin/internal/browse"
 	"github.com/iggykafka/gateway/admin/internal/viewer"
 	"github.com/iggykafka/gateway/core/topicname"
+	"github.com/iggykafka/gateway/internal/groups/groupconfig"
 )
 
 // deadLetterPrefixes begin the headers "topic", "partition" and "offset" with which a dead letter names
@@ -22,7 +24,8 @@ type origin struct {
 	Topic     string
 	Partition int32 // negative if it is unknown
 	// Link leads to the original record, if its offset is known and the user may read it.
-	Link string
+	Link     string
+	original url.Values // the query of Link
 	// Copied is false for a letter that only reports its original, and has neither key nor value.
 	Copied bool
 }
@@ -39,11 +42,37 @@ func originOf(ctx context.Context, e browse.Entry) *origin {
 			o.Partition = int32(index)
 		}
 		if offset := headerNumber(lastHeader(e, prefix+"offset")); offset >= 0 && o.Partition >= 0 && viewer.May(ctx, read, viewer.Topic(topic)) {
-			o.Link = linkWith("message", recordQuery(topic, o.Partition, offset))
+			o.original = recordQuery(topic, o.Partition, offset)
+			o.Link = linkWith("message", o.original)
 		}
 		return o
 	}
 	return nil
+}
+
+// retries returns the actions that have a dead letter's record processed again. They send the letter if it is a copy,
+// and otherwise the original.
+func (o *origin) retries(ctx context.Context, letter url.Values) []actionLink {
+	source, what, to := letter, "", "origin"
+	if !o.Copied {
+		source, what, to = o.original, "the original ", ""
+	}
+	if source == nil || !viewer.May(ctx, write, viewer.Topic(o.Topic)) {
+		return nil
+	}
+	return []actionLink{
+		{Label: "Send " + what + "to " + o.Topic, Link: linkWith("send-again", source, "to", to)},
+		{Label: "Edit and send " + what + "to " + o.Topic, Link: linkWith("produce", source, "source", source.Get("name"), "name", o.Topic)},
+	}
+}
+
+// deadLetterTopic returns the topic that receives a share group's dead letters, if the user may read it.
+func (gr groupReader) deadLetterTopic(ctx context.Context, group string) string {
+	topic := groupconfig.DeadLetterTopic.In(groupconfig.Of(gr.settings, group))
+	if topic == "" || !viewer.May(ctx, read, viewer.Topic(topic)) {
+		return ""
+	}
+	return topic
 }
 
 // lastHeader returns the value of an entry's last header of a name, or nil.

@@ -16,7 +16,7 @@
 // result into a response. Builders of pages belong to types such as topicPages, and only read.
 //
 // An action is a form that changes something. The forms belong to topicActions, groupActions and recordActions,
-// and only Actions.form sends their requests. Pages and actions both read through groupReader and recordReader.
+// and only type form sends their requests. Pages and actions both read through groupReader and recordReader.
 //
 // A slot is a permit of a semaphore that limits how many pages are built at once. A partition's bounds are its
 // log start offset and log end offset. A group's position in a partition is its committed offset, or the start
@@ -44,6 +44,9 @@
 //   - An action is one Kafka request through the dispatcher, or one for each leader to empty a topic. Only a
 //     POST from the console's own origin sends it. The console hides the links that a user cannot use, but that
 //     request decides. A throttled user's next action is refused until the throttle time has passed.
+//   - A form works once, and only for the topic ID that it was opened for. A success ends in a redirect. A failure
+//     shows the form again with what was typed, and posting the same form again only repeats that failure. Each
+//     gateway remembers its own last 10,000 forms. A post without a token, as from a script, always counts.
 //   - A reset commits exactly the offsets of its preview, which package reset plans. A skip is refused if the
 //     group has moved since its preview. Saving configs changes only the fields that were edited.
 //   - A record that is sent again is read as its page reads it, with the same permission and filters, and its
@@ -68,8 +71,8 @@
 //
 // # Search
 //
-// A search ignores case, and matches headers as NAME:VALUE. It always looks for its text. In these forms, it
-// also compares a field of JSON:
+// A search ignores case, and matches headers as NAME:VALUE or NAME=VALUE. It always looks for its text, but not
+// for a compared number as the start of a longer one. In these forms, it also compares a field of JSON:
 //
 //   - user.id=42, user.id == 42, user.id:42, {"id": 42}: The field has that value. A quoted value matches only
 //     strings.
@@ -92,7 +95,7 @@
 //     enough.
 //   - A form holds up to 4 MiB, a record fills a field with up to 1 MiB, an action waits 30 seconds, and a
 //     reset covers up to 2,000 partitions.
-//   - A topic's page has the lag of up to 100 groups with commits, and checks up to 100 share groups.
+//   - A topic's page has the lag of up to 100 groups that read it, and checks up to 100 share groups.
 //   - A subject's page has 256 KiB of its schema, and as much of its changes. Only the subjects TOPIC-key and
 //     TOPIC-value link to a topic, and only a record with a schema ID, not a GUID, links to its version.
 //   - A group's page has its last 16 rebalances since the gateway started.

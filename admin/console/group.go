@@ -10,6 +10,7 @@ import (
 	"github.com/iggykafka/gateway/coordinator"
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/internal/groups/groupview"
+	"github.com/iggykafka/gateway/internal/groups/lag"
 )
 
 type groupPage struct {
@@ -30,6 +31,7 @@ type groupPage struct {
 	History                []coordinator.Rebalance
 	HistorySort            sorting
 	Actions                []actionLink
+	DeadLetters            string // the topic for them, in a share group
 }
 
 // TimeLeft returns for how long a rebalance still waits for a member, or "" if none does.
@@ -66,6 +68,7 @@ type offsetRow struct {
 	Lag       int64
 	Known     bool // End and Lag are valid
 	Share     float64
+	Member    lag.Member // that holds the partition; zero if none does, and in a share group
 	Metadata  string
 	At        time.Time
 	Record    string // link to the record that the group reads next, if there is one
@@ -91,6 +94,9 @@ func (gp groupPages) group(ctx context.Context, r *http.Request) (any, error) {
 		return nil, err
 	}
 	p.Actions = gp.menu.links(ctx, "group", p.Name)
+	if p.Type == coordinator.TypeShare {
+		p.DeadLetters = gp.groups.deadLetterTopic(ctx, p.Name)
+	}
 	p.History = slices.Clone(gp.groups.coordinator.History(ctx, p.Name))
 	slices.Reverse(p.History) // equal rows stay newest first
 	p.HistorySort = historyColumns.sortAll(r, sortable{section: "history", initial: "-completed"}, p.History)

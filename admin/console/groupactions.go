@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/iggykafka/gateway/coordinator"
+	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/internal/groups/reset"
 	"github.com/iggykafka/gateway/internal/util/parse"
 )
@@ -29,7 +30,6 @@ type groupActions struct {
 
 func (ga groupActions) loadGroup(ctx context.Context, r *http.Request, p *actionPage) (err error) {
 	p.Group, p.Reset.positions, err = ga.groups.describeGroup(ctx, r)
-	p.Next = choice{Label: "Back to the group", Link: link("group", p.Name)}
 	return err
 }
 
@@ -41,7 +41,6 @@ func (p *actionPage) deleteGroup(ctx context.Context, client kmsg.Requestor) err
 	if err != nil {
 		return err
 	}
-	p.Done, p.Next = "The group was deleted.", choice{Label: "Back to the groups", Link: Root + "groups"}
 	return resultOf(resp.Groups, func(g kmsg.DeleteGroupsResponseGroup) (int16, *string) { return g.ErrorCode, nil })
 }
 
@@ -51,6 +50,7 @@ type resetPlan struct {
 	positions []offsetRow
 	Topics    []string // to choose from
 	Rows      []reset.Step
+	skippedIn backend.Partition // only for a skip
 }
 
 func (ga groupActions) loadReset(ctx context.Context, r *http.Request, p *actionPage) error {
@@ -172,6 +172,7 @@ func (ga groupActions) loadSkip(ctx context.Context, r *http.Request, p *actionP
 	if err != nil || len(chosen) != 1 {
 		return &missing{"The URL does not name an offset in one of the group's partitions."}
 	}
+	p.Reset.skippedIn = chosen[0].Partition
 	p.Reset.Rows, p.Problem = ga.planReset(ctx, chosen, reset.Past(offset))
 	return nil
 }
@@ -191,10 +192,8 @@ func (p *actionPage) skipRecord(ctx context.Context, client kmsg.Requestor) erro
 		return errors.New("the group has moved since the preview, so nothing was skipped; check this new preview")
 	}
 	p.Form.Set("offsets", fmt.Sprintln(step.Topic, step.Index, step.New))
-	err := p.resetOffsets(ctx, client)
-	p.Done = fmt.Sprintf("The record was skipped. When you start the group's members, they continue at offset %d of partition %d.", step.New, step.Index)
-	p.Next = choice{Label: "Open the skipped record", Link: linkWith("message", recordQuery(step.Topic, step.Index, step.New-1))}
-	return err
+	p.noteRecord(p.Reset.skippedIn, step.New-1)
+	return p.resetOffsets(ctx, client)
 }
 
 // previewedCommit parses the field with a line "TOPIC PARTITION OFFSET" for each row of the preview.
@@ -235,7 +234,7 @@ func (p *actionPage) resetOffsets(ctx context.Context, client kmsg.Requestor) er
 		}
 		results.add(topic, index, kafkaError(code, message))
 	})
-	p.Done = "The offsets of " + plural(results.done, "partition", "partitions") + " were reset."
+	p.outcome.Set(outcomeDone, fmt.Sprint(results.done))
 	return cmp.Or(err, results.check(partitions, "reset"))
 }
 

@@ -68,6 +68,9 @@ func (gr groupReader) committedPositions(ctx context.Context, topics topicIndex,
 			rows = append(rows, offsetRow{Topic: p.Topic, Partition: backend.Partition{Topic: topics.byName[p.Topic].ID, Index: p.Index}, Offset: offset})
 		}
 	}
+	for i, row := range rows {
+		rows[i].Member = g.Held[lag.Partition{Topic: row.Topic, Index: row.Partition.Index}]
+	}
 	return rows, err
 }
 

@@ -20,6 +20,7 @@ type groupReader struct {
 	store       Store
 	coordinator Groups
 	shares      coordinator.SharePartitions // nil if share groups are off
+	settings    coordinator.GroupSettings   // may be nil
 	now         func() time.Time
 }
 

@@ -86,10 +86,15 @@ func (gp groupPages) list(ctx context.Context, r *http.Request) (any, error) {
 func groupRows(groups []coordinator.Listing) []groupRow {
 	rows := make([]groupRow, len(groups))
 	for i, l := range groups {
-		rows[i].Listing = l
-		if l.State != offsetsOnly {
-			rows[i].Type = l.GroupType()
-		}
+		rows[i] = groupRow{Listing: l, Type: typeOf(l)}
 	}
 	return rows
+}
+
+// typeOf returns a group's type, or "" if it has only committed offsets.
+func typeOf(l coordinator.Listing) string {
+	if l.State == offsetsOnly {
+		return ""
+	}
+	return l.GroupType()
 }

@@ -8,13 +8,14 @@ import (
 )
 
 // openable has the permissions that decide which links a page shows.
-type openable struct{ cluster, quotas, messages, schemas, actions bool }
+type openable struct{ cluster, quotas, messages, schemas, actions, everything bool }
 
 // openableBy returns the links that the user of ctx may open. topic is the topic that the page is about, or "".
 func openableBy(ctx context.Context, topic string) openable {
 	return openable{
 		cluster: mayDescribeCluster(ctx), quotas: viewer.May(ctx, describeConfigs, security.Cluster),
-		messages: topic == "" || viewer.May(ctx, read, viewer.Topic(topic)),
+		everything: viewer.From(ctx) == nil || viewer.From(ctx).Authorizer == nil,
+		messages:   topic == "" || viewer.May(ctx, read, viewer.Topic(topic)),
 	}
 }
 
@@ -27,6 +28,8 @@ func (o openable) may(view string) bool {
 		return o.schemas
 	case "quotas":
 		return o.quotas
+	case "everything":
+		return o.everything
 	case "action":
 		return o.actions
 	case "messages":

@@ -67,15 +67,16 @@ func (p *messagePage) linkActions(ctx context.Context, e browse.Entry, protected
 	if e.Kind != browse.Record {
 		return
 	}
+	resend, edit := "Send again", "Edit and send"
+	if o := p.Origin; o != nil && o.Topic != p.Name {
+		p.Actions = append(p.Actions, o.retries(ctx, recordQuery(p.Name, e.Partition, e.Offset))...)
+		resend, edit = "Copy this dead letter", "Edit a copy of this dead letter"
+	}
 	if viewer.MayAny(ctx, write, kmsg.ACLResourceTypeTopic) {
-		offer("Send again", "send-again")
+		offer(resend, "send-again")
 	}
 	if !protected && viewer.May(ctx, write, viewer.Topic(p.Name)) {
-		offer("Edit and send", "produce", "source", p.Name)
-	}
-	if o := p.Origin; o != nil && o.Copied && viewer.May(ctx, write, viewer.Topic(o.Topic)) {
-		offer("Send to "+o.Topic, "send-again", "to", "origin")
-		offer("Edit and send to "+o.Topic, "produce", "source", p.Name, "name", o.Topic)
+		offer(edit, "produce", "source", p.Name)
 	}
 }
 

@@ -74,7 +74,7 @@ var Module = fx.Module("console", fx.Provide(
 			Transactions: Transactions{Coordinator: opt.Transactions, Topics: b}, Sensitive: s.sensitive(t), Traffic: opt.Traffic, Log: opt.Log,
 			Actions: s.actions(lc, t, d, scaleout.RolesOf(b), opt),
 		}
-		p := parts{registry: registry, replicas: opt.Replica, problems: problem.Of(b), dev: s.Dev.On, faults: opt.Faults}
+		p := parts{registry: registry, replicas: opt.Replica, problems: problem.Of(b), dev: s.Dev.On, faults: opt.Faults, groupSettings: opt.GroupSettings}
 		p.protected = func(t backend.Topic) bool { return store.IsProtected(b, t) }
 		p.registries = registryAddresses{builtin: opt.RegistryURL, configured: s.Admin.SchemaRegistry.URL}
 		if r, fetch := scaleout.RolesOf(b), sources.Sensitive.Fetch; r != nil && opt.Peers != nil && fetch != nil {
@@ -90,16 +90,17 @@ var Module = fx.Module("console", fx.Provide(
 
 type optional struct {
 	fx.In
-	Transactions transaction.Coordinator     `optional:"true"`
-	Shares       coordinator.SharePartitions `optional:"true"`
-	Traffic      *traffic.Meter              `optional:"true"`
-	Budget       *guard.Budget               `optional:"true"`
-	Peers        *peer.Node                  `optional:"true"`
-	Registry     *schemas.Local              `optional:"true"`
-	RegistryURL  registryaddress.Source      `optional:"true"`
-	Replica      replicastatus.Reporter      `optional:"true"`
-	Faults       *faults.Rules               `optional:"true"`
-	Log          *zap.Logger                 `optional:"true"`
+	Transactions  transaction.Coordinator     `optional:"true"`
+	Shares        coordinator.SharePartitions `optional:"true"`
+	GroupSettings coordinator.GroupSettings   `optional:"true"`
+	Traffic       *traffic.Meter              `optional:"true"`
+	Budget        *guard.Budget               `optional:"true"`
+	Peers         *peer.Node                  `optional:"true"`
+	Registry      *schemas.Local              `optional:"true"`
+	RegistryURL   registryaddress.Source      `optional:"true"`
+	Replica       replicastatus.Reporter      `optional:"true"`
+	Faults        *faults.Rules               `optional:"true"`
+	Log           *zap.Logger                 `optional:"true"`
 }
 
 // secured holds the security components, all of which are optional.

@@ -13,10 +13,9 @@ import (
 	"github.com/iggykafka/gateway/core/backend"
 )
 
-// A browser that reloads the response to a POST repeats that POST. That would store a record twice, or
-// delete the records that have arrived since a topic was emptied. Such actions therefore redirect to their
-// own page, with their outcome in its URL. The outcome has only numbers, so no record gets into the
-// browser's history, and no link can put its own text on the page.
+// An action that has succeeded redirects to its own page, with its outcome in the URL, so that the browser has no POST
+// to repeat. This file turns such a URL into a message. It shows only numbers and the names of topics and configs that
+// exist, so no record gets into the browser's history, and no link can put its own text on the page.
 
 // redirect is the URL that a builder returns in place of a page's data.
 type redirect string
@@ -27,43 +26,131 @@ func (r redirect) response() response {
 
 // These parameters hold an outcome.
 const (
-	emptied         = "emptied"
-	storedTopic     = "stored-topic"
-	storedPartition = "stored-partition"
-	storedOffset    = "stored-offset"
+	// outcomeDone marks the URL of an outcome. For an action on partitions, it is their number.
+	outcomeDone      = "done"
+	outcomeRepeated  = "repeated"
+	outcomeConfig    = "config"
+	outcomeTopic     = "at-topic"
+	outcomePartition = "at-partition"
+	outcomeOffset    = "at-offset"
 )
 
-// topicNumber returns a topic's ID as a decimal number.
-func topicNumber(t backend.Topic) string { return new(big.Int).SetBytes(t.ID[:]).String() }
+// reporter sets p.Done and p.Next from the URL of an outcome.
+type reporter func(ctx context.Context, outcome url.Values, p *actionPage)
 
-// storedAt returns the outcome of sending a record to p.Topic, which need not be the topic of the page.
-func (p *actionPage) storedAt(partition int32, offset int64) url.Values {
-	outcome := url.Values{storedPartition: {fmt.Sprint(partition)}, storedOffset: {fmt.Sprint(offset)}}
-	if p.Topic.Name != p.Name {
-		outcome.Set(storedTopic, topicNumber(p.Topic))
-	}
-	return outcome
+// doneCount returns the number that an outcome is marked with.
+func doneCount(outcome url.Values) int {
+	n, _ := strconv.Atoi(outcome.Get(outcomeDone))
+	return n
 }
 
-// showStored sets p.Done and p.Next if the URL has the outcome of sending a record.
-func (p *actionPage) showStored(ctx context.Context, store Store, query url.Values) {
-	partition, partitionErr := strconv.ParseInt(query.Get(storedPartition), 10, 32)
-	offset, offsetErr := strconv.ParseInt(query.Get(storedOffset), 10, 64)
-	if p.Submitted || partitionErr != nil || offsetErr != nil {
+func backTo(view, name string) choice {
+	return choice{Label: "Back to the " + view, Link: link(view, name)}
+}
+
+func reportDeleted(_ context.Context, _ url.Values, p *actionPage) {
+	p.Done = "The " + p.On + " was deleted."
+	p.Next = choice{Label: "Back to the " + p.On + "s", Link: Root + p.On + "s"}
+}
+
+func reportEmptied(_ context.Context, _ url.Values, p *actionPage) {
+	p.Done = "The topic was emptied."
+	p.Next = backTo("topic", p.Name)
+}
+
+func reportPartitions(_ context.Context, outcome url.Values, p *actionPage) {
+	p.Done = "The topic now has " + plural(doneCount(outcome), "partition", "partitions") + "."
+	p.Next = backTo("topic", p.Name)
+}
+
+func reportReset(_ context.Context, outcome url.Values, p *actionPage) {
+	p.Done = "The offsets of " + plural(doneCount(outcome), "partition", "partitions") + " were reset."
+	p.Next = backTo("group", p.Name)
+}
+
+func (ta topicActions) reportCreated(ctx context.Context, outcome url.Values, p *actionPage) {
+	p.Done = "The topic was created."
+	p.Next = choice{Label: "Open the topic", Link: link("topic", p.Name)}
+	p.Saved = ta.savedConfigs(ctx, p.Name, outcome[outcomeConfig])
+}
+
+func (ta topicActions) reportConfigs(ctx context.Context, outcome url.Values, p *actionPage) {
+	p.Done = plural(len(outcome[outcomeConfig]), "config was", "configs were") + " changed."
+	p.Next = backTo("topic", p.Name)
+	p.Saved = ta.savedConfigs(ctx, p.Name, outcome[outcomeConfig])
+}
+
+// savedConfigs returns the named configs as the topic has them now, if the user may see them.
+func (ta topicActions) savedConfigs(ctx context.Context, topic string, names []string) []configRow {
+	if len(names) == 0 || !viewer.May(ctx, describeConfigs, viewer.Topic(topic)) {
+		return nil
+	}
+	t, err := ta.store.Topic(ctx, topic)
+	if err != nil { // that must not hide the success
+		return nil
+	}
+	return slices.DeleteFunc(configsOf(ta.catalog, t).all(), func(row configRow) bool { return !slices.Contains(names, row.Name) })
+}
+
+func (ra recordActions) reportStored(ctx context.Context, outcome url.Values, p *actionPage) {
+	at, ok := recordIn(ctx, ra.store, outcome)
+	if !ok {
 		return
 	}
-	p.Done = fmt.Sprintf("The record was stored in partition %d at offset %d.", partition, offset)
-	p.Next = choice{Label: "Back to the topic", Link: link("topic", p.Name)}
-	topic := p.Name
-	if number := query.Get(storedTopic); number != "" {
-		all, _ := store.AllTopics(ctx) // a failure only costs the link, and must not hide the success
-		i := slices.IndexFunc(all, func(t backend.Topic) bool { return topicNumber(t) == number })
-		if i < 0 {
-			return
-		}
-		topic = all[i].Name
+	p.Done = fmt.Sprintf("The record was stored in partition %d at offset %d", at.partition, at.offset)
+	if at.topic != "" {
+		p.Done += " of the topic " + at.topic
 	}
-	if viewer.May(ctx, read, viewer.Topic(topic)) {
-		p.Next = choice{Label: "Open the record", Link: linkWith("message", recordQuery(topic, int32(partition), offset))}
+	p.Done += "."
+	p.Next = at.linkOr(ctx, "Open the record", backTo("topic", p.Name))
+}
+
+func (ga groupActions) reportSkipped(ctx context.Context, outcome url.Values, p *actionPage) {
+	at, ok := recordIn(ctx, ga.store, outcome)
+	if !ok {
+		return
 	}
+	p.Done = fmt.Sprintf("The record was skipped. When you start the group's members, they continue at offset %d of partition %d.", at.offset+1, at.partition)
+	p.Next = at.linkOr(ctx, "Open the skipped record", backTo("group", p.Name))
+}
+
+// topicNumber returns a topic's ID as a decimal number.
+func topicNumber(id [16]byte) string { return new(big.Int).SetBytes(id[:]).String() }
+
+// noteRecord adds the record that an action has stored or skipped to its outcome.
+func (p *actionPage) noteRecord(in backend.Partition, offset int64) {
+	p.outcome.Set(outcomeTopic, topicNumber(in.Topic))
+	p.outcome.Set(outcomePartition, fmt.Sprint(in.Index))
+	p.outcome.Set(outcomeOffset, fmt.Sprint(offset))
+}
+
+// recordAt is the record of an outcome.
+type recordAt struct {
+	topic     string // "" if it is unknown
+	partition int32
+	offset    int64
+}
+
+// recordIn reads what noteRecord has added to an outcome.
+func recordIn(ctx context.Context, store Store, outcome url.Values) (_ recordAt, ok bool) {
+	partition, partitionErr := strconv.ParseInt(outcome.Get(outcomePartition), 10, 32)
+	offset, offsetErr := strconv.ParseInt(outcome.Get(outcomeOffset), 10, 64)
+	if partitionErr != nil || offsetErr != nil {
+		return recordAt{}, false
+	}
+	at := recordAt{partition: int32(partition), offset: offset}
+	all, _ := store.AllTopics(ctx) // a failure only costs the name, and must not hide the success
+	i := slices.IndexFunc(all, func(t backend.Topic) bool { return topicNumber(t.ID) == outcome.Get(outcomeTopic) })
+	if i >= 0 && viewer.May(ctx, describe, viewer.Topic(all[i].Name)) {
+		at.topic = all[i].Name
+	}
+	return at, true
+}
+
+// linkOr returns a link to the record if the user may open it, and otherwise the fallback.
+func (at recordAt) linkOr(ctx context.Context, label string, fallback choice) choice {
+	if at.topic == "" || !viewer.May(ctx, read, viewer.Topic(at.topic)) {
+		return fallback
+	}
+	return choice{Label: label, Link: linkWith("message", recordQuery(at.topic, at.partition, at.offset))}
 }

@@ -31,7 +31,6 @@ func (ra recordActions) loadProduce(ctx context.Context, r *http.Request, p *act
 	if err := p.findTopic(ctx, ra.store); err != nil {
 		return err
 	}
-	p.showStored(ctx, ra.store, r.URL.Query())
 	if source := r.URL.Query().Get("source"); source != "" {
 		p.Source, err = ra.readSource(ctx, r, source)
 		if err != nil {
@@ -136,19 +135,18 @@ func (p *actionPage) send(ctx context.Context, client kmsg.Requestor, r *record.
 		return errNoResult
 	}
 	return resultOf(resp.Topics[0].Partitions, func(stored kmsg.ProduceResponseTopicPartition) (int16, *string) {
-		p.outcome = p.storedAt(partition, stored.BaseOffset)
+		p.noteRecord(backend.Partition{Topic: t.ID, Index: partition}, stored.BaseOffset)
 		return stored.ErrorCode, stored.ErrorMessage
 	})
 }
 
 // loadResend reads the record that the URL names and, for a POST, looks up the topic in the form.
 func (ra recordActions) loadResend(ctx context.Context, r *http.Request, p *actionPage) (err error) {
-	p.showStored(ctx, ra.store, r.URL.Query())
-	if p.Done != "" {
-		return nil
-	}
 	p.Source, err = ra.readSource(ctx, r, p.Name)
 	if err != nil {
+		return err
+	}
+	if err := p.findTopic(ctx, ra.store); err != nil {
 		return err
 	}
 	if !p.Submitted {

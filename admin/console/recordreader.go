@@ -196,5 +196,8 @@ func (rr recordReader) decoder(ctx context.Context, topic string) (browse.Decode
 		decode = rr.registry.RestrictedDecoder(topic, mayUse).Decode
 	}
 	limited, cancel := context.WithDeadlineCause(ctx, pageStart(ctx).Add(decodeTimeout), errDecodeTimeout)
-	return func(data, header []byte) (*schemas.Decoded, error) { return decode(limited, data, header) }, cancel
+	decoder := rr.registry.TopicDecoder(decode)
+	return func(part schemas.Part, data, header []byte) (*schemas.Decoded, error) {
+		return decoder.Decode(limited, topic, part, data, header)
+	}, cancel
 }

@@ -27,7 +27,7 @@ func newRoutes(s Sources, p parts) http.Handler {
 		mux:        http.NewServeMux(),
 		slots:      make(semaphore, pagesAtOnce),
 		deployment: deployment{gateways: topology.GatewaysOf(s.Store), peers: p.peers, meter: s.Traffic},
-		groups:     groupReader{store: s.Store, coordinator: s.Groups, shares: s.Shares, now: s.Now},
+		groups:     groupReader{store: s.Store, coordinator: s.Groups, shares: s.Shares, settings: p.groupSettings, now: s.Now},
 		records: recordReader{
 			store: s.Store, sensitive: s.Sensitive, leaders: p.leaders, registry: p.registry, log: s.Log, slots: make(semaphore, readersAtOnce),
 		},
@@ -115,8 +115,9 @@ func (rt routes) addActions(performer Actions, actions []action) {
 			"and admin.action_hosts must list that name", http.StatusForbidden)
 	}))
 	acting := make(semaphore, pagesAtOnce) // a slow action must not hold up the pages
+	sent := newSubmissions()
 	for _, a := range actions {
-		build := performer.form(a)
+		build := form{action: a, actions: performer, sent: sent}.build
 		switch a.On {
 		case "topic":
 			build = ofTopic(build)

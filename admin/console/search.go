@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"net/url"
+	"strings"
 	"time"
 
 	"github.com/iggykafka/gateway/admin/internal/browse"
@@ -21,7 +22,7 @@ const (
 )
 
 func parseSearch(values url.Values) (browse.Search, error) {
-	s := browse.Search{Text: values.Get("search"), Scope: browse.Anywhere}
+	s := browse.Search{Text: strings.TrimSpace(values.Get("search")), Scope: browse.Anywhere}
 	if len(s.Text) > maxSearchText {
 		return s, errors.New("search: the text is too long")
 	}

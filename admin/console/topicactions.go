@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"net/http"
-	"net/url"
 	"strings"
 	"time"
 
@@ -35,7 +34,7 @@ func (ta topicActions) loadTopic(ctx context.Context, _ *http.Request, p *action
 // findTopic looks up the topic that the URL names.
 func (p *actionPage) findTopic(ctx context.Context, store Store) (err error) {
 	p.Topic, err = store.Topic(ctx, p.Name)
-	p.Next = choice{Label: "Back to the topic", Link: link("topic", p.Name)}
+	p.TopicID = p.Topic.ID.String()
 	return err
 }
 
@@ -68,13 +67,24 @@ func (p *actionPage) createTopic(ctx context.Context, client kmsg.Requestor) (er
 	if err != nil {
 		return err
 	}
-	p.Done, p.Next = "The topic was created.", choice{Label: "Open the topic", Link: link("topic", t.Topic)}
+	p.outcome.Set("name", t.Topic)
+	p.noteConfigs(changes)
 	return resultOf(resp.Topics, func(t kmsg.CreateTopicsResponseTopic) (int16, *string) { return t.ErrorCode, t.ErrorMessage })
 }
 
-func (p *actionPage) editConfigs(ctx context.Context, client kmsg.Requestor) error {
+// noteConfigs adds the names of the changed configs to the outcome.
+func (p *actionPage) noteConfigs(changes []configChange) {
+	for _, change := range changes {
+		p.outcome.Add(outcomeConfig, change.Name)
+	}
+}
+
+func (ta topicActions) editConfigs(p *actionPage, ctx context.Context, client kmsg.Requestor) error {
 	changes, err := p.changedConfigs()
 	if err != nil {
+		return err
+	}
+	if err := ta.askAboutLoss(ctx, p, changes); err != nil {
 		return err
 	}
 	resp, err := (&kmsg.IncrementalAlterConfigsRequest{Version: 1, Resources: []kmsg.IncrementalAlterConfigsRequestResource{
@@ -83,7 +93,7 @@ func (p *actionPage) editConfigs(ctx context.Context, client kmsg.Requestor) err
 	if err != nil {
 		return err
 	}
-	p.Done = plural(len(changes), "config was", "configs were") + " changed."
+	p.noteConfigs(changes)
 	return resultOf(resp.Resources, func(r kmsg.IncrementalAlterConfigsResponseResource) (int16, *string) {
 		return r.ErrorCode, r.ErrorMessage
 	})
@@ -100,7 +110,7 @@ func (p *actionPage) addPartitions(ctx context.Context, client kmsg.Requestor) e
 	if err != nil {
 		return err
 	}
-	p.Done = "The topic now has " + plural(total, "partition", "partitions") + "."
+	p.outcome.Set(outcomeDone, fmt.Sprint(total))
 	return resultOf(resp.Topics, func(t kmsg.CreatePartitionsResponseTopic) (int16, *string) { return t.ErrorCode, t.ErrorMessage })
 }
 
@@ -109,12 +119,11 @@ func (p *actionPage) deleteTopic(ctx context.Context, client kmsg.Requestor) err
 		return err
 	}
 	resp, err := (&kmsg.DeleteTopicsRequest{
-		Version: 6, TimeoutMillis: requestMillis, TopicNames: []string{p.Name}, Topics: []kmsg.DeleteTopicsRequestTopic{{Topic: &p.Name}},
+		Version: 6, TimeoutMillis: requestMillis, TopicNames: []string{p.Name}, Topics: []kmsg.DeleteTopicsRequestTopic{{TopicID: p.Topic.ID}},
 	}).RequestWith(ctx, client)
 	if err != nil {
 		return err
 	}
-	p.Done, p.Next = "The topic was deleted.", choice{Label: "Back to the topics", Link: Root + "topics"}
 	return resultOf(resp.Topics, func(t kmsg.DeleteTopicsResponseTopic) (int16, *string) { return t.ErrorCode, t.ErrorMessage })
 }
 
@@ -122,9 +131,6 @@ func (p *actionPage) deleteTopic(ctx context.Context, client kmsg.Requestor) err
 // partition's leader can delete its records.
 func (ta topicActions) loadEmpty(ctx context.Context, r *http.Request, p *actionPage) error {
 	err := ta.loadTopic(ctx, r, p)
-	if !p.Submitted && r.URL.Query().Has(emptied) {
-		p.Done = "The topic was emptied."
-	}
 	p.led = map[int32][]int32{}
 	for index := range p.Topic.Partitions {
 		var leader int32
@@ -164,6 +170,5 @@ func (p *actionPage) emptyTopic(ctx context.Context, client kmsg.Requestor) erro
 			}
 		}
 	}
-	p.outcome = url.Values{emptied: {"1"}}
 	return results.check(int(p.Topic.Partitions), "emptied")
 }

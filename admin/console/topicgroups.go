@@ -7,27 +7,29 @@ import (
 	"github.com/iggykafka/gateway/admin/internal/viewer"
 	"github.com/iggykafka/gateway/coordinator"
 	"github.com/iggykafka/gateway/core/backend"
+	"github.com/iggykafka/gateway/internal/groups/lag"
+	"github.com/iggykafka/gateway/internal/util/lists"
 )
 
 // topicGroups are the groups on the page of a topic, with their lag in the whole topic.
 type topicGroups struct {
-	// Groups have committed on the partitions shown, or are share groups of the topic. A page checks a limited
-	// number of groups: Asked is how many it has checked, and AllGroups how many there are.
+	// Groups have committed on the partitions shown, have a member that reads the topic, or are share groups of the
+	// topic. A page checks a limited number of groups: Asked is how many it has checked, and AllGroups how many there are.
 	Groups           []groupRow
 	GroupSort        sorting
 	MoreGroups       int // found, and not listed
 	Asked, AllGroups int
 	// GroupsUnknown is set if another gateway has not responded.
 	GroupsUnknown bool
-	// SharesElsewhere is set if only the controller knows the share groups.
-	SharesElsewhere bool
+	// MembersElsewhere is set if only the controller knows the members, and the share groups.
+	MembersElsewhere bool
 }
 
 // groupsOf finds the groups that consume a topic, and sums up the lag of each. shown are the partitions on the page.
 func (tp topicPages) groupsOf(ctx context.Context, e *ends, t backend.Topic, shown []backend.Partition) (g topicGroups, err error) {
-	if tp.groups.shares != nil && tp.deployment.gateways != nil {
+	if tp.deployment.gateways != nil {
 		m := tp.deployment.gateways.Membership()
-		g.SharesElsewhere = m.Controller != m.Self
+		g.MembersElsewhere = m.Controller != m.Self
 	}
 	var positions [][]offsetRow // of each listed group
 	add := func(ctx context.Context, group, groupType string) error {
@@ -40,16 +42,9 @@ func (tp topicPages) groupsOf(ctx context.Context, e *ends, t backend.Topic, sho
 		return err
 	}
 	g.GroupsUnknown, err = tp.deployment.fromPeers(ctx, func(ctx context.Context) error {
-		found, err := tp.committed(ctx, &g, shown)
-		if err == nil && tp.groups.shares != nil && !g.SharesElsewhere {
-			var all []coordinator.Listing
-			all, err = tp.groups.allGroups(ctx)
-			shares := slices.DeleteFunc(all, func(l coordinator.Listing) bool { return l.Type != coordinator.TypeShare })
-			g.AllGroups, g.Asked = g.AllGroups+len(shares), g.Asked+min(len(shares), shownGroups)
-			found = append(found, shares[:min(len(shares), shownGroups)]...)
-		}
+		found, err := tp.candidates(ctx, &g, t, shown)
 		for i := 0; i < len(found) && err == nil; i++ {
-			err = add(ctx, found[i].Group, found[i].Type)
+			err = add(ctx, found[i].Group, typeOf(found[i]))
 		}
 		return err
 	})
@@ -61,28 +56,58 @@ func (tp topicPages) groupsOf(ctx context.Context, e *ends, t backend.Topic, sho
 	return g, err
 }
 
-// committed finds up to shownGroups groups that have committed on the partitions, within maxLookups.
-func (tp topicPages) committed(ctx context.Context, g *topicGroups, shown []backend.Partition) (found []coordinator.Listing, _ error) {
-	groups, err := tp.store.OffsetGroups(ctx)
+// candidates finds the groups whose lag in a topic the page computes: up to shownGroups that read it, within
+// maxLookups, and as many share groups.
+func (tp topicPages) candidates(ctx context.Context, g *topicGroups, t backend.Topic, shown []backend.Partition) (found []coordinator.Listing, _ error) {
+	all, err := tp.knownGroups(ctx, g.MembersElsewhere)
 	if err != nil {
 		return nil, err
 	}
-	groups = viewer.Filter(ctx, groups, viewer.Group)
-	g.AllGroups = len(groups)
-	g.Asked = min(len(groups), maxLookups/max(len(shown), 1))
-	has := make([]bool, g.Asked)
-	err = each(ctx, g.Asked, func(ctx context.Context, i int) error {
-		commits, err := tp.store.FetchOffsets(ctx, groups[i], shown)
-		has[i] = len(commits) > 0
+	var groups, shares []coordinator.Listing
+	for _, l := range all {
+		if l.Type == coordinator.TypeShare {
+			shares = append(shares, l)
+		} else {
+			groups = append(groups, l)
+		}
+	}
+	groups = groups[:min(len(groups), maxLookups/max(len(shown), 1))]
+	shares = shares[:min(len(shares), shownGroups)]
+	g.AllGroups, g.Asked = len(all), len(groups)+len(shares)
+	reads := make([]bool, len(groups))
+	err = each(ctx, len(groups), func(ctx context.Context, i int) (err error) {
+		reads[i], err = tp.groups.reads(ctx, groups[i], t, shown)
 		return err
 	})
-	for i, ok := range has {
+	for i, ok := range reads {
 		switch {
 		case ok && len(found) < shownGroups:
-			found = append(found, coordinator.Listing{Group: groups[i]})
+			found = append(found, groups[i])
 		case ok:
 			g.MoreGroups++
 		}
 	}
-	return found, err
+	return append(found, shares...), err
+}
+
+// knownGroups returns the groups that the user may describe. If the controller is elsewhere, these are only the
+// groups with committed offsets.
+func (tp topicPages) knownGroups(ctx context.Context, elsewhere bool) ([]coordinator.Listing, error) {
+	if !elsewhere {
+		return tp.groups.allGroups(ctx)
+	}
+	names, err := tp.store.OffsetGroups(ctx)
+	listing := func(name string) coordinator.Listing { return coordinator.Listing{Group: name, State: offsetsOnly} }
+	return lists.Map(viewer.Filter(ctx, names, viewer.Group), listing), err
+}
+
+// reads reports whether a group has committed on some partitions of a topic, or has a member that reads the topic.
+func (gr groupReader) reads(ctx context.Context, l coordinator.Listing, t backend.Topic, partitions []backend.Partition) (bool, error) {
+	commits, err := gr.store.FetchOffsets(ctx, l.Group, partitions)
+	if err != nil || len(commits) > 0 {
+		return len(commits) > 0, err
+	}
+	g := lag.NewGroup()
+	err = g.AddMembers(ctx, gr.coordinator, l.Group, typeOf(l))
+	return g.Topics[t.Name], err
 }

@@ -94,7 +94,7 @@ func newGroupDetails(name string) *groupDetails {
 func (g *groupDetails) addMember(m memberRow, assigned kadm.TopicsSet) {
 	m.Assigned = []string{}
 	for _, topic := range assigned.Sorted() {
-		g.reads.Hold(topic.Topic, topic.Partitions...)
+		g.reads.Hold(lag.Member{ID: m.Member, Client: m.Client, Host: m.Host}, topic.Topic, topic.Partitions...)
 		for _, p := range topic.Partitions {
 			m.Assigned = append(m.Assigned, fmt.Sprintf("%s/%d", topic.Topic, p))
 		}

@@ -2,6 +2,8 @@ package browse
 
 import (
 	"bytes"
+	"regexp"
+	"strings"
 
 	"github.com/iggykafka/gateway/admin/internal/payload"
 	"github.com/iggykafka/gateway/core/record"
@@ -20,9 +22,9 @@ const (
 )
 
 // Search selects the records that contain a text, ignoring case. It looks at whole fields, both
-// raw and decoded, and at each header as NAME:VALUE, with and without JSON's escapes. A text of the
-// form PATH=VALUE also selects the keys and values whose JSON has that field. The zero value
-// selects everything.
+// raw and decoded, and at each header as NAME:VALUE or NAME=VALUE, with and without JSON's escapes.
+// A text of the form PATH=VALUE also selects the keys and values whose JSON has that field. If that
+// value is a number, the text does not match the start of a longer number. The zero value selects everything.
 type Search struct {
 	Text  string
 	Scope Scope
@@ -47,8 +49,8 @@ func (s Search) Comparison() *Reading {
 
 func (s Search) covers(scope Scope) bool { return s.Scope == Anywhere || s.Scope == scope }
 
-// Decoder converts a key or value to JSON; see [schemas.Registry.Decode].
-type Decoder func(data, header []byte) (*schemas.Decoded, error)
+// Decoder converts a key or value to JSON; see [schemas.TopicDecoder.Decode].
+type Decoder func(part schemas.Part, data, header []byte) (*schemas.Decoded, error)
 
 // contents decodes, searches and copies the fields of records for one page.
 type contents struct {
@@ -56,19 +58,35 @@ type contents struct {
 	spent      *budget
 	needle     []byte      // in lower case
 	comparison *comparison // nil unless the text is one
+	// endsInNumber is set if the needle is a comparison that ends in a number.
+	endsInNumber bool
+	// separators has those headerSeparators with which the needle can match.
+	separators []string
 	// undecoded is the first reason why a field that was searched could not be decoded.
 	undecoded error
 }
 
 func newContents(q *Query, spent *budget) *contents {
-	return &contents{query: q, spent: spent, needle: bytes.ToLower([]byte(q.Search.Text)), comparison: parseComparison(q.Search.Text)}
+	c := &contents{query: q, spent: spent, needle: bytes.ToLower([]byte(q.Search.Text)), comparison: parseComparison(q.Search.Text)}
+	c.endsInNumber = c.comparison != nil && decimal.MatchString(c.comparison.value) && strings.HasSuffix(q.Search.Text, c.comparison.value)
+	for i, separator := range headerSeparators {
+		if i == 0 || strings.Contains(q.Search.Text, separator) {
+			c.separators = append(c.separators, separator)
+		}
+	}
+	return c
 }
+
+// headerSeparators can stand between a header's name and its value in a search.
+var headerSeparators = []string{":", ": ", "=", " = ", "==", " == "}
+
+var decimal = regexp.MustCompile(`^-?\d+(\.\d+)?$`)
 
 func (c *contents) searching() bool { return len(c.needle) > 0 }
 
 // copy fills in the entry's fields, and reports false if the search does not select the record.
 func (c *contents) copy(e *Entry, r *record.Record) bool {
-	key, value := wholeField{raw: r.Key, part: ".key", header: schemas.KeyHeader}, wholeField{raw: r.Value, part: ".value", header: schemas.ValueHeader}
+	key, value := wholeField{raw: r.Key, part: schemas.Key}, wholeField{raw: r.Value, part: schemas.Value}
 	if c.searching() && !c.inHeaders(r) && !c.inField(InKeys, &key, r) && !c.inField(InValues, &value, r) {
 		return false
 	}
@@ -85,9 +103,8 @@ func (c *contents) copy(e *Entry, r *record.Record) bool {
 
 // wholeField is a key or value that is decoded when first needed.
 type wholeField struct {
-	raw    []byte
-	part   string // how a comparison's path can name it
-	header string // the name of the header that can identify its schema
+	raw  []byte
+	part schemas.Part
 
 	tried   bool
 	decoded *schemas.Decoded
@@ -100,12 +117,12 @@ func (c *contents) decode(f *wholeField, r *record.Record) {
 	}
 	var header []byte
 	for h := r.Headers; h.Next(); {
-		if string(h.Name) == f.header {
+		if string(h.Name) == f.part.Header() {
 			header = h.Value
 		}
 	}
 	f.tried = true
-	f.decoded, f.err = c.query.Decode(f.raw, header)
+	f.decoded, f.err = c.query.Decode(f.part, f.raw, header)
 	if f.decoded != nil {
 		c.spent.bytes += len(f.decoded.JSON)
 	}
@@ -146,7 +163,7 @@ const maxEscaping = 3
 // in reports whether text contains the needle, as it is or after up to maxEscaping rounds of removing JSON's
 // escapes.
 func (c *contents) in(text []byte) bool {
-	for level := 0; !bytes.Contains(bytes.ToLower(text), c.needle); level++ {
+	for level := 0; !c.contains(bytes.ToLower(text)); level++ {
 		plain := payload.UnescapeJSON(text)
 		if level == maxEscaping || len(plain) == len(text) {
 			return false
@@ -154,6 +171,26 @@ func (c *contents) in(text []byte) bool {
 		text = plain
 	}
 	return true
+}
+
+// contains reports whether a text in lower case has the needle.
+func (c *contents) contains(text []byte) bool {
+	for {
+		at := bytes.Index(text, c.needle)
+		if at < 0 {
+			return false
+		}
+		if !c.endsInNumber || !continuesNumber(text[at+len(c.needle):]) {
+			return true
+		}
+		text = text[at+1:]
+	}
+}
+
+// continuesNumber reports whether a text begins with further digits, or with a fraction.
+func continuesNumber(text []byte) bool {
+	text = bytes.TrimPrefix(text, []byte("."))
+	return len(text) > 0 && '0' <= text[0] && text[0] <= '9'
 }
 
 func (c *contents) inField(scope Scope, f *wholeField, r *record.Record) bool {
@@ -164,16 +201,20 @@ func (c *contents) inField(scope Scope, f *wholeField, r *record.Record) bool {
 	if c.undecoded == nil {
 		c.undecoded = f.err
 	}
-	selects := func(text []byte) bool { return c.in(text) || c.comparison != nil && c.comparison.holdsIn(f.part, text) }
+	selects := func(text []byte) bool {
+		return c.in(text) || c.comparison != nil && c.comparison.holdsIn("."+string(f.part), text)
+	}
 	return f.decoded != nil && selects(f.decoded.JSON) || selects(f.raw)
 }
 
 func (c *contents) inHeaders(r *record.Record) bool {
 	var text []byte
 	for h := r.Headers; c.query.Search.covers(InHeaders) && h.Next(); {
-		text = append(append(append(text[:0], h.Name...), ':'), h.Value...)
-		if c.in(text) {
-			return true
+		for _, separator := range c.separators {
+			text = append(append(append(text[:0], h.Name...), separator...), h.Value...)
+			if c.in(text) {
+				return true
+			}
 		}
 	}
 	return false

@@ -30,19 +30,22 @@ type Partition struct {
 	Index int32
 }
 
+// Member identifies a member of a group.
+type Member struct{ ID, Client, Host string }
+
 // Group has what a group reads. Create one with [NewGroup].
 type Group struct {
 	// Committed has the committed offsets; add to it with [Group.Commit].
 	Committed map[Partition]int64
-	// Held has the partitions that are assigned to members. Some may not exist.
-	Held map[Partition]bool
+	// Held has the partitions that are assigned, each with its member. Some may not exist.
+	Held map[Partition]Member
 	// Topics has the topics whose partitions count.
 	Topics map[string]bool
 }
 
 // NewGroup returns a group that reads nothing.
 func NewGroup() Group {
-	return Group{map[Partition]int64{}, map[Partition]bool{}, map[string]bool{}}
+	return Group{map[Partition]int64{}, map[Partition]Member{}, map[string]bool{}}
 }
 
 // Commit adds a committed offset.
@@ -56,10 +59,10 @@ func (g Group) Subscribe(topics ...string) {
 }
 
 // Hold adds partitions that are assigned to a member.
-func (g Group) Hold(topic string, partitions ...int32) {
+func (g Group) Hold(m Member, topic string, partitions ...int32) {
 	g.Subscribe(topic)
 	for _, index := range partitions {
-		g.Held[Partition{topic, index}] = true
+		g.Held[Partition{topic, index}] = m
 	}
 }
 
@@ -67,7 +70,7 @@ func (g Group) Hold(topic string, partitions ...int32) {
 const MaxDecoded = 128 << 10
 
 // addClassicMember adds a member of the protocol type "consumer". Data that cannot be decoded adds nothing.
-func (g Group) addClassicMember(metadata, assignment []byte) {
+func (g Group) addClassicMember(m Member, metadata, assignment []byte) {
 	var subscription kmsg.ConsumerMemberMetadata
 	if len(metadata) <= MaxDecoded && subscription.ReadFrom(metadata) == nil {
 		g.Subscribe(subscription.Topics...)
@@ -75,7 +78,7 @@ func (g Group) addClassicMember(metadata, assignment []byte) {
 	var assigned kmsg.ConsumerMemberAssignment
 	if len(assignment) <= MaxDecoded && assigned.ReadFrom(assignment) == nil {
 		for _, t := range assigned.Topics {
-			g.Hold(t.Topic, t.Partitions...)
+			g.Hold(m, t.Topic, t.Partitions...)
 		}
 	}
 }

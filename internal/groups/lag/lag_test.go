@@ -27,7 +27,7 @@ func TestPositions(t *testing.T) {
 	g.Commit(lag.Partition{Topic: "committed", Index: 1}, 7)
 	g.Commit(lag.Partition{Topic: "deleted"}, 3)
 	g.Subscribe("subscribed", "missing")
-	g.Hold("held", 5)
+	g.Hold(lag.Member{}, "held", 5)
 	counts := map[string]int32{"committed": 2, "subscribed": 1, "held": 1, "other": 1}
 	require.Equal(t, map[lag.Partition]int64{
 		{Topic: "committed", Index: 0}: lag.NoCommit, {Topic: "committed", Index: 1}: 7, {Topic: "deleted", Index: 0}: 3, {Topic: "subscribed", Index: 0}: lag.NoCommit, {Topic: "held", Index: 0}: lag.NoCommit,
@@ -48,7 +48,7 @@ func TestReadingAClassicGroupExpiresNobody(t *testing.T) {
 		time.Sleep(time.Hour)
 		g := lag.NewGroup()
 		require.NoError(t, g.AddMembers(t.Context(), c, "g", coordinator.TypeClassic))
-		require.Equal(t, map[lag.Partition]bool{{Topic: "orders", Index: 1}: true}, g.Held)
+		require.Equal(t, map[lag.Partition]lag.Member{{Topic: "orders", Index: 1}: {ID: joined.MemberID}}, g.Held)
 		require.Len(t, c.List(t.Context(), coordinator.Filter{States: []string{"Stable"}}), 1)
 	})
 }

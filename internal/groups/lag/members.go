@@ -3,6 +3,7 @@ package lag
 import (
 	"context"
 	"math"
+	"slices"
 
 	"github.com/iggykafka/gateway/coordinator"
 	"github.com/iggykafka/gateway/coordinator/group"
@@ -16,7 +17,7 @@ func (g Group) AddMembers(ctx context.Context, groups coordinator.Describer, id,
 		d, err := describeClassic(ctx, groups, id)
 		if d.ProtocolType == coordinator.TypeConsumer {
 			for _, m := range d.Members {
-				g.addClassicMember(m.Metadata, m.Assignment)
+				g.addClassicMember(Member{m.MemberID, m.ClientID, m.ClientHost}, m.Metadata, m.Assignment)
 			}
 		}
 		return err
@@ -54,7 +55,7 @@ func (g Group) addConsumers(ctx context.Context, groups coordinator.Describer, i
 		g.Subscribe(d.Topics...)
 		for _, m := range d.Members {
 			for _, t := range m.Assignment {
-				g.Hold(t.Name, t.Partitions...)
+				g.Hold(Member{m.MemberID, m.ClientID, m.ClientHost}, t.Name, t.Partitions...)
 			}
 		}
 	}
@@ -68,21 +69,23 @@ func (g Group) addStreams(ctx context.Context, groups coordinator.Describer, id 
 	}
 	found, err := streams.DescribeStreams(ctx, []string{id}, coordinator.Budget{Limit: math.MaxInt64})
 	for _, d := range found {
-		active := map[string][]int32{} // the partitions of the active tasks, by subtopology
+		if len(d.Members) == 0 { // an empty group keeps its topology, but reads nothing
+			continue
+		}
+		sources := map[string][]string{} // by subtopology
+		for _, s := range d.Topology.Subtopologies {
+			topics := slices.Clone(s.Sources)
+			for _, topic := range s.RepartitionSources {
+				topics = append(topics, topic.Name)
+			}
+			sources[s.ID] = topics
+			g.Subscribe(topics...)
+		}
 		for _, m := range d.Members {
 			for _, tasks := range m.Assignment.Active {
-				active[tasks.Subtopology] = append(active[tasks.Subtopology], tasks.Partitions...)
-			}
-		}
-		for _, s := range d.Topology.Subtopologies {
-			if len(d.Members) == 0 { // an empty group keeps its topology, but reads nothing
-				break
-			}
-			for _, topic := range s.Sources {
-				g.Hold(topic, active[s.ID]...)
-			}
-			for _, topic := range s.RepartitionSources {
-				g.Hold(topic.Name, active[s.ID]...)
+				for _, topic := range sources[tasks.Subtopology] {
+					g.Hold(Member{m.MemberID, m.ClientID, m.ClientHost}, topic, tasks.Partitions...)
+				}
 			}
 		}
 	}
