@@ -30,31 +30,35 @@ const maxDecodeWarnings = 20
 // schemaDecoder converts keys and values that were serialized with a schema registry to JSON, for
 // the "consume" command.
 type schemaDecoder struct {
-	registry *schemas.Registry // nil: nothing is decoded
-	keys     bool              // the output format prints keys, so they are decoded too
-	notes    io.Writer
-	warned   map[string]bool
+	fields *schemas.TopicDecoder // nil: nothing is decoded
+	keys   bool                  // the output format prints keys, so they are decoded too
+	notes  io.Writer
+	warned map[string]bool
 	// undecoded counts the records with a key or a value that was printed raw.
 	undecoded int64
 }
 
 func newSchemaDecoder(registry *schemas.Registry, format string, notes io.Writer) *schemaDecoder {
 	printsKeys := format == formatJSON || strings.Contains(strings.ToLower(format), "%k")
-	return &schemaDecoder{registry: registry, keys: printsKeys, notes: notes, warned: map[string]bool{}}
+	d := &schemaDecoder{keys: printsKeys, notes: notes, warned: map[string]bool{}}
+	if registry != nil {
+		d.fields = registry.TopicDecoder(registry.Decode)
+	}
+	return d
 }
 
 // decode returns r with its key and value converted to JSON, and a report of the schemas and
 // errors. It changes a copy of r, so that the decoded text of a whole poll is not kept in memory.
 func (d *schemaDecoder) decode(ctx context.Context, r *kgo.Record) (*kgo.Record, decoding) {
 	var result decoding
-	if d.registry == nil {
+	if d.fields == nil {
 		return r, result
 	}
 	ctx, r = context.WithoutCancel(ctx), new(*r) // after Ctrl-C, the rest of the poll is still printed
 	if d.keys {
-		result.KeySchema, result.KeyError, result.KeyWarning = d.decodeField(ctx, r, "key", &r.Key, schemas.KeyHeader)
+		result.KeySchema, result.KeyError, result.KeyWarning = d.decodeField(ctx, r, schemas.Key, &r.Key)
 	}
-	result.ValueSchema, result.ValueError, result.ValueWarning = d.decodeField(ctx, r, "value", &r.Value, schemas.ValueHeader)
+	result.ValueSchema, result.ValueError, result.ValueWarning = d.decodeField(ctx, r, schemas.Value, &r.Value)
 	if result.KeyError != "" || result.ValueError != "" {
 		d.undecoded++
 	}
@@ -69,19 +73,18 @@ func (d *schemaDecoder) err() error {
 	return fmt.Errorf("%s could not be decoded", counted(d.undecoded, "record"))
 }
 
-// decodeField decodes a key or a value in place. name is "key" or "value", and headerName is the record
-// header that may identify its schema. It returns the schema, the reason if decoding failed, and a
+// decodeField decodes a key or a value in place. It returns the schema, the reason if decoding failed, and a
 // warning if the result is incomplete.
-func (d *schemaDecoder) decodeField(ctx context.Context, r *kgo.Record, name string, data *[]byte, headerName string) (_ *schemas.Schema, reason, warning string) {
+func (d *schemaDecoder) decodeField(ctx context.Context, r *kgo.Record, part schemas.Part, data *[]byte) (_ *schemas.Schema, reason, warning string) {
 	var header []byte
 	for _, h := range r.Headers {
-		if h.Key == headerName {
+		if h.Key == part.Header() {
 			header = h.Value
 		}
 	}
-	switch decoded, err := d.registry.Decode(ctx, *data, header); {
+	switch decoded, err := d.fields.Decode(ctx, r.Topic, part, *data, header); {
 	case err != nil:
-		d.warn(r, name+" is printed undecoded", err.Error())
+		d.warn(r, string(part)+" is printed undecoded", err.Error())
 		return nil, err.Error(), ""
 	case decoded != nil:
 		*data = decoded.JSON
@@ -91,7 +94,7 @@ func (d *schemaDecoder) decodeField(ctx context.Context, r *kgo.Record, name str
 			if errors.Is(decoded.Incomplete, schemas.ErrAmbiguous) {
 				what = " may be misread"
 			}
-			d.warn(r, name+what, warning)
+			d.warn(r, string(part)+what, warning)
 		}
 		return &decoded.Schema, "", warning
 	}
