@@ -9,9 +9,7 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"os/signal"
 	"strings"
-	"syscall"
 	"time"
 
 	"go.uber.org/fx"
@@ -36,9 +34,7 @@ const (
 // and SIGINT shut the gateway down gracefully. A second signal stops it immediately. SIGHUP makes
 // it reread its certificates and its users file.
 func Main(modules ...fx.Option) {
-	// The buffer holds two signals, so that the second is not lost while the first is handled.
-	signals := make(chan os.Signal, 2)
-	signal.Notify(signals, syscall.SIGTERM, os.Interrupt)
+	signals := stopSignals()
 	exitOnSecondSignal()
 	os.Exit(program{
 		name:    command.Program(os.Args[0]),
@@ -59,8 +55,7 @@ func Main(modules ...fx.Option) {
 // exitOnSecondSignal exits the process shortly after the second SIGTERM or SIGINT. It is a fallback
 // for a command that cannot react to signals, because it is blocked on a pipe or a terminal.
 func exitOnSecondSignal() {
-	signals := make(chan os.Signal, 2)
-	signal.Notify(signals, syscall.SIGTERM, os.Interrupt)
+	signals := stopSignals()
 	go func() {
 		<-signals
 		<-signals

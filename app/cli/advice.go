@@ -66,10 +66,14 @@ func unreachable(addresses []string, err error, attempt *connectionAttempt) *Unr
 // advice returns the most likely remedy for a connection error. tlsAlert reports that the server sent
 // a TLS alert. attempt holds the TLS and SASL settings that were used.
 func advice(err error, tlsAlert bool, attempt *connectionAttempt) string {
+	mismatch, wrongHost := errors.AsType[x509.HostnameError](err)
 	switch {
 	case errors.As(err, new(x509.UnknownAuthorityError)):
 		return "pass the CA that signed the server's certificate with --ca"
-	case errors.As(err, new(x509.HostnameError)):
+	case wrongHost && len(mismatch.Certificate.DNSNames)+len(mismatch.Certificate.IPAddresses) == 0:
+		return "the server's certificate names no host in a subjectAltName, and its Common Name does not count; reissue it with one, " +
+			"or turn the check of the name off with an empty ssl.endpoint.identification.algorithm in --command-config"
+	case wrongHost:
 		return "use a host name in --bootstrap that is in the server's certificate"
 	case errors.As(err, new(x509.CertificateInvalidError)):
 		return "the server's certificate must be replaced"

@@ -101,6 +101,9 @@ func recordReader(in io.Reader, format string) (readRecord, error) {
 	case isLineLayout(format):
 		return lineLayoutReader(in, format)
 	}
+	if lacksLineEnd(format) {
+		in = &singleLineReader{in: in, layout: format}
+	}
 	// The layout's records may span lines, so let franz-go read the stream directly.
 	limited := &cappedReader{in: in}
 	reader, err := kgo.NewRecordReader(limited, format)
@@ -116,6 +119,9 @@ var (
 	// multiline matches the layout directives whose data may contain a line ending: fields with a
 	// size prefix, JSON values, regular expressions, binary numbers and escaped bytes.
 	multiline = regexp.MustCompile(`%[TKVH]|\{(json|re|big|little|byte|\d)|\\[rx\\]|\r`)
+	// lastField matches a field at the end of a layout, and onlyValue a layout that has nothing but the value.
+	lastField = regexp.MustCompile(`%[a-z](\{[^}]*\})?$`)
+	onlyValue = regexp.MustCompile(`^%v(\{[^}]*\})?$`)
 )
 
 // isLineLayout reports whether a layout describes exactly one line per record: its only line feed
@@ -123,6 +129,31 @@ var (
 func isLineLayout(layout string) bool {
 	end := newline.FindStringIndex(layout)
 	return end != nil && end[1] == len(layout) && !multiline.MatchString(layout)
+}
+
+// lacksLineEnd reports whether nothing in a layout ends a record, so that a field would take in the following lines.
+// For the value alone, that is the way to store a file.
+func lacksLineEnd(layout string) bool {
+	return lastField.MatchString(layout) && !onlyValue.MatchString(layout) && !newline.MatchString(layout) && !multiline.MatchString(layout)
+}
+
+// singleLineReader fails if its input has a second line.
+type singleLineReader struct {
+	in        io.Reader
+	layout    string
+	lineEnded bool
+}
+
+func (s *singleLineReader) Read(p []byte) (int, error) {
+	n, err := s.in.Read(p)
+	if n == 0 {
+		return 0, err
+	}
+	if s.lineEnded || bytes.IndexByte(p[:n-1], '\n') >= 0 {
+		return 0, fmt.Errorf(`there are several lines, but --format does not end a record at the end of a line; write '%s\n'`, s.layout)
+	}
+	s.lineEnded = p[n-1] == '\n'
+	return n, err
 }
 
 // lineLayoutReader splits the input into lines, and parses each line with the layout separately.

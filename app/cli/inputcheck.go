@@ -11,7 +11,8 @@ import (
 // be ignored or are probably mistakes, once for each kind of warning, and rejects records that
 // cannot be written.
 type inputCheck struct {
-	topic string
+	topic     string
+	retention func() retention // called only for a record with a timestamp
 
 	mu     sync.Mutex
 	out    io.Writer
@@ -62,6 +63,10 @@ func (c *inputCheck) checkTimestamp(r *inputRecord) error {
 		return fmt.Errorf("the timestamp %d is out of range; write milliseconds since 1970, not microseconds or nanoseconds", ms)
 	case ms >= 1e8 && ms < 1e10: // read as seconds, these would be the years 1973 to 2286
 		c.warn(r, "timestamp", fmt.Sprintf("has the timestamp %d, which looks like seconds; it is read as milliseconds, so it is in 1970 and retention may delete the record", ms))
+	default:
+		if text := c.retention().warning(r.Timestamp); text != "" {
+			c.warn(r, "expired", text)
+		}
 	}
 	return nil
 }

@@ -8,6 +8,7 @@ import (
 	"math"
 	"runtime"
 	"strings"
+	"sync"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
@@ -106,6 +107,7 @@ func (p *producer) run(c *cobra.Command) error {
 	out := progress.Above(c.OutOrStdout())
 	// An inputCheck warns about fields of the input that will be ignored.
 	input := &inputCheck{topic: p.topic, out: progress.Above(c.ErrOrStderr()), warned: map[string]bool{}}
+	input.retention = sync.OnceValue(func() retention { return p.readRetention(c.Context(), admin) })
 	defer input.stop()
 	d.client, d.acknowledged = admin.kgoClient, func(r *kgo.Record) error {
 		progress.Records.Add(1)

@@ -2,6 +2,7 @@ package tracing
 
 import (
 	"context"
+	"errors"
 	"net/url"
 	"runtime/debug"
 	"sync"
@@ -38,6 +39,16 @@ func NewExporter(c Config, log *zap.Logger) (*Exporter, error) {
 		otlptracehttp.WithTimeout(exportTimeout),
 		// Do not retry. The queue would fill up meanwhile, and a lost span does little harm.
 		otlptracehttp.WithRetry(otlptracehttp.RetryConfig{Enabled: false}),
+	}
+	endpoint, err := url.Parse(c.Endpoint)
+	if err != nil {
+		return nil, errors.New("tracing.endpoint: is not a URL") // err may quote a password
+	}
+	if endpoint.User != nil {
+		opts = append(opts, otlptracehttp.WithHeaders(headersWith(endpoint.User)))
+	}
+	if endpoint.RawQuery != "" {
+		log.Warn("the query of tracing.endpoint is not sent; give a token in OTEL_EXPORTER_OTLP_HEADERS")
 	}
 	client, err := otlptracehttp.New(context.Background(), opts...)
 	if err != nil {

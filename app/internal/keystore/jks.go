@@ -75,7 +75,7 @@ func loadJKS(content []byte, password string) (jks.KeyStore, error) {
 	switch err := store.Load(bytes.NewReader(content), secret); {
 	case err == nil:
 	case err.Error() != "got invalid digest": // that text means a bad checksum, which Load tests last
-		return store, fmt.Errorf("is a damaged JKS store: %w", err)
+		return store, fmt.Errorf("is a damaged JKS store, or one of an unsupported kind (%w); if Java opens it, convert it with keytool -importkeystore -deststoretype PKCS12", err)
 	case password != "":
 		return store, ErrPassword
 	}
@@ -87,7 +87,7 @@ func loadJKS(content []byte, password string) (jks.KeyStore, error) {
 func latin1(password string) ([]byte, error) {
 	encoded, err := charmap.ISO8859_1.NewEncoder().Bytes([]byte(password))
 	if err != nil {
-		return nil, errors.New("is a JKS store, whose password is limited to Latin-1 characters here")
+		return nil, errors.New("is a JKS store, whose password is limited to Latin-1 characters here; change it with keytool -storepasswd")
 	}
 	return encoded, nil
 }
@@ -96,6 +96,10 @@ func latin1(password string) ([]byte, error) {
 func parseAll(entries []jks.Certificate) (certificates []*x509.Certificate, lastErr error) {
 	for _, entry := range entries {
 		c, err := x509.ParseCertificate(entry.Content)
+		if err != nil && isNegativeSerial(err) {
+			lastErr = errNegativeSerial
+			continue
+		}
 		if err != nil {
 			lastErr = fmt.Errorf("contains an invalid certificate: %w", err)
 			continue

@@ -11,6 +11,7 @@ import (
 	"errors"
 	"regexp"
 	"slices"
+	"strings"
 )
 
 var (
@@ -23,7 +24,19 @@ var (
 	errNoKey       = errors.New("contains no private key")
 	errSeveralKeys = errors.New("contains several private keys; export one with keytool -importkeystore -srcalias")
 	errJCEKS       = errors.New("is a JCEKS store; convert it with keytool -importkeystore -deststoretype PKCS12")
+
+	errNegativeSerial = errors.New("contains a certificate with a negative serial number, which RFC 5280 forbids; " +
+		"remove or reissue that certificate, or accept it with the environment variable GODEBUG=x509negativeserial=1")
 )
+
+// These are remedies for stores that Java opens, and the libraries here do not.
+const (
+	convertToPEM = "convert it to PEM with openssl pkcs12 -nodes"
+	convertToJKS = "convert it with keytool -importkeystore -deststoretype JKS"
+)
+
+// isNegativeSerial recognizes an error of package x509, which has no type of its own.
+func isNegativeSerial(err error) bool { return strings.Contains(err.Error(), "negative serial number") }
 
 var (
 	jksMagic   = []byte{0xfe, 0xed, 0xfe, 0xed}
