@@ -132,7 +132,7 @@ func executeWithInput(t *testing.T, input string, args ...string) (string, error
 	t.Helper()
 	var out, errs bytes.Buffer
 	err := cli.RunWithInput(t.Context(), args, nil, strings.NewReader(input), &out, &errs)
-	require.Regexp(t, `^(kafka-gateway: note: (.* the time |stopped groups |nothing was changed).*\n)?$`, errs.String())
+	require.Regexp(t, `^(kafka-gateway: note: (.* the time |stopped groups |nothing was changed).*\n|kafka-gateway: warning: line 1 has the timestamp 2023-.*\n)?$`, errs.String())
 	return out.String(), err
 }
 

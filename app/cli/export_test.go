@@ -37,3 +37,6 @@ var RunWithInput = run
 
 // AddRegistryFlags adds the flags with which a command reaches a schema registry.
 func AddRegistryFlags(flags *pflag.FlagSet) { new(registryFlags).addFlags(flags, "") }
+
+// Advice returns the remedy for a connection error.
+func Advice(err error) string { return advice(err, false, nil) }

@@ -64,6 +64,7 @@ func TestProducePartitions(t *testing.T) {
 func TestProduceWarnsOnce(t *testing.T) {
 	t.Parallel()
 	addr := gatewaytest.Start(t)
+	mustExecute(t, "topics create t --set retention.ms=-1 -b "+addr)
 	for _, test := range []struct{ input, flags, want string }{
 		{`{"key":"a"}`, "-f json", `has no "value", so it is written as a tombstone`},
 		{`{"key":"a"}`, "-f json -Z", ""},

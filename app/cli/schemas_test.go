@@ -46,7 +46,7 @@ func TestRecordsWithSchemas(t *testing.T) {
 	client, err := kgo.NewClient(kgo.SeedBrokers(addr), kgo.DefaultProduceTopic("mixed"))
 	require.NoError(t, err)
 	defer client.Close()
-	const unknown = "\x00\x00\x00\x00\x63raw"
+	const unknown = "\x00\x00\x00\x00\x63raw!"
 	require.NoError(t, client.ProduceSync(t.Context(),
 		&kgo.Record{Key: fixtures["avro-string"].Data, Value: fixtures["json"].Data},
 		&kgo.Record{Value: fixtures["protobuf-header"].Data, Headers: []kgo.RecordHeader{{Key: "__value_schema_id", Value: fixtures["protobuf-header"].Header}}},
@@ -62,7 +62,7 @@ func TestRecordsWithSchemas(t *testing.T) {
 	out, _, err = run("", "consume mixed -o :end --json REGISTRY")
 	require.Error(t, err)
 	require.Contains(t, out, `"key_schema":{"id":4,"type":"Avro"},"value_schema":{"id":9,"type":"JSON Schema"}}`)
-	require.Contains(t, out, `"value":"\u0000\u0000\u0000\u0000craw","headers":[],"value_error":"schema 99: `)
+	require.Contains(t, out, `"value":"\u0000\u0000\u0000\u0000craw!","headers":[],"value_error":"schema 99: `)
 
 	// A decoded topic is encoded to the same bytes, and is never copied as JSON by mistake.
 	decoded := must("", "consume avro -o :end --json REGISTRY")

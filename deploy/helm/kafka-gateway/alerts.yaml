@@ -28,7 +28,6 @@ groups:
         annotations:
           summary: "The gateway is no standby, and its {{ $labels.component }} is not ready. /readyz gives the reason."
           runbook: docs/troubleshooting/alerts.md#kafkagatewaynotready
-      # KafkaGatewayDown covers a gateway that is down, whose partitions the others serve. A saturated volume and an unmet size limit have their own alerts too.
       - alert: KafkaGatewayRelayFailing
         expr: max without (listener) (kafka_gateway_relay_failing) == 1
         for: 1m
@@ -36,6 +35,7 @@ groups:
         annotations:
           summary: "A standby cannot reach the active gateway, and refuses the connections that it should relay."
           runbook: docs/troubleshooting/alerts.md#kafkagatewayrelayfailing
+      # KafkaGatewayDown covers a gateway that is down, whose partitions the others serve. A saturated volume and an unmet size limit have their own alerts too.
       - alert: KafkaGatewayProblem
         expr: kafka_gateway_problems{kind!~"gateway_down|volume_saturated|size_limit_unmet|disk_not_freed"} > 0
         for: 1m

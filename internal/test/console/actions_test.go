@@ -398,6 +398,13 @@ func TestResettingAShareGroup(t *testing.T) {
 	offsets := matches(`name="offsets" value="([^"]*)"`, g.page(t, "reset-offsets?name=workers&to=shift&value=-3"))[0]
 	g.submit(t, "reset-offsets?name=workers", "offsets="+url.QueryEscape(offsets), http.StatusOK, "1 partition were reset")
 	require.Contains(t, words(g.page(t, "topic?name=orders")), "workers share 4")
+	require.NotContains(t, g.page(t, "group?name=workers"), "Dead letters")
+	_, err = (&kmsg.IncrementalAlterConfigsRequest{Resources: []kmsg.IncrementalAlterConfigsRequestResource{{
+		ResourceType: kmsg.ConfigResourceTypeGroupConfig, ResourceName: "workers",
+		Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{{Name: "errors.deadletterqueue.topic.name", Value: new("dlq.workers")}},
+	}}}).RequestWith(t.Context(), g.client)
+	require.NoError(t, err)
+	require.Equal(t, "messages?name=dlq.workers", linkTo(t, g.page(t, "group?name=workers"), "<bdi>dlq.workers"))
 	g.submit(t, "delete-group?name=workers", "confirm=workers", http.StatusOK, "deleted")
 	require.NotContains(t, g.page(t, "groups"), "workers")
 }

@@ -34,7 +34,7 @@ func TestReloadRepeatsNoAction(t *testing.T) {
 
 	_, failed := g.post(t, produced, "partition=9")
 	require.NotContains(t, failed, "was stored")
-	require.NotContains(t, g.page(t, "produce?name=orders&stored-partition=0&stored-offset=text"), "was stored")
+	require.NotContains(t, g.page(t, "produce?name=orders&done=1&at-partition=0&at-offset=text"), "was stored")
 }
 
 func TestFormShowsWhatAnEmptyFieldSelects(t *testing.T) {

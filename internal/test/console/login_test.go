@@ -179,7 +179,7 @@ func TestUsersSeeWhatTheirACLsAllow(t *testing.T) {
 	for path, want := range map[string]string{
 		"":                   "1 topic 1 partition 2 groups 1 open transaction",
 		"topics":             "1 topic Topics Topic Partitions Size Relative size Records in Bytes in Records out Bytes out Retention Cleanup policy orders 1 unknown 0/s 0 B/s 0/s 0 B/s unknown unknown",
-		"topic?name=orders":  "Relative lag billing 2 modern 2 Partitions Offsets and size of each partition Partition Start offset End offset Size Relative size 0 0 3 unknown Configs You need DESCRIBE_CONFIGS",
+		"topic?name=orders":  "Relative lag billing 2 modern 2 This view is filtered by ACLs: it has only the groups that you may describe. Partitions Offsets and size of each partition Partition Start offset End offset Size Relative size 0 0 3 unknown Configs You need DESCRIBE_CONFIGS",
 		"groups":             "2 groups",
 		"group?name=billing": "2 lag in 1 partition",
 		"group?name=modern":  "2 lag in 1 partition",

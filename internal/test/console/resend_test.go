@@ -126,6 +126,11 @@ func TestADeadLetterOffersItsOriginalTopic(t *testing.T) {
 		g.submit(t, send, "topic=orders", http.StatusOK, "stored in partition 5")
 		require.Equal(t, "5", filledForm(g.page(t, linkTo(t, page(offset), "Edit and send to orders"))).Get("partition"))
 	}
+	const firstAction = `aria-label="Actions"><ul><li><a href="[^"]*">([^<]*)<`
+	require.Equal(t, []string{"Send to orders"}, matches(firstAction, page(0)))
+	require.Equal(t, []string{"Send the original to orders"}, matches(firstAction, page(3)))
+	g.submit(t, linkTo(t, page(3), "Send the original to orders"), "topic=orders", http.StatusOK, "at offset 4 of the topic orders")
+	require.Equal(t, "original", g.contents(t, "orders", 5, 4)["value"])
 	require.NotContains(t, page(3), "Send to", "it would become a tombstone")
 	require.NotContains(t, page(4), "Dead letter of")
 }

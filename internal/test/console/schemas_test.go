@@ -31,7 +31,7 @@ func runWithRegistry(t *testing.T) (running, *srfake.Registry) {
 		&kgo.Record{Value: fixtures["protobuf"].Data},
 		&kgo.Record{Value: fixtures["protobuf-header"].Data, Headers: []kgo.RecordHeader{{Key: "__value_schema_id", Value: fixtures["protobuf-header"].Header}}},
 		&kgo.Record{Value: fixtures["json"].Data},
-		&kgo.Record{Value: []byte("\x00\x00\x00\x00\x63raw")},
+		&kgo.Record{Value: []byte("\x00\x00\x00\x00\x63raw!")},
 	)
 	return g, registry
 }
@@ -54,7 +54,7 @@ func TestRecordsWithSchemas(t *testing.T) {
 		`"customer-1" {"id":9007199254740993,"note":"<b>größe</b>`, `Key "customer-1" Avro, schema 4 Value { "id" : 9007199254740993 ,`, "Avro shop.Order, schema 3",
 		`{"order_id":"7","state":"PAID"`, `{ "sku" : "A-1" , "sizes" : [ 38 , 40 ] } Protobuf shop.Refund.Line`,
 		`Key null Value { "id" : 1 , "total" : 2.5 } JSON Schema, schema 9`, "UTC, 25 bytes.",
-		"00 00 00 00 63 72 61 77 not decoded schema 99: the schema registry responded with 404",
+		"00 00 00 00 63 72 61 77 21 not decoded schema 99: the schema registry responded with 404",
 	} {
 		require.Contains(t, words(list), want)
 	}

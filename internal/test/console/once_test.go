@@ -1,0 +1,198 @@
+package console
+
+import (
+	"context"
+	"net/http"
+	"net/url"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/iggykafka/gateway/core/handler"
+	"github.com/iggykafka/gateway/plugin"
+)
+
+// opened loads a form, and returns its token and topic ID as the start of a query string.
+func (g running) opened(t *testing.T, path string) string {
+	page, hidden := g.page(t, path), url.Values{}
+	for _, name := range []string{"token", "topic-id"} {
+		hidden[name] = matches(`name="`+name+`" value="([^"]*)"`, page)
+	}
+	require.Len(t, hidden["token"], 1)
+	return hidden.Encode() + "&"
+}
+
+// seedAgain deletes the topics, and creates "orders" and "billing" anew.
+func (g running) seedAgain(t *testing.T) {
+	_, err := g.admin.DeleteTopics(t.Context(), "orders", "new")
+	require.NoError(t, err)
+	g.client = g.connect(t) // the old one remembers the topic's ID
+	g.admin = kadm.NewClient(g.client)
+	g.seed(t)
+}
+
+func TestEachFormWorksOnce(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct{ path, form, done, state string }{
+		{"produce?name=orders", "value=v", "at offset 5 of the topic orders", "end=6"},
+		{"send-again?" + aRecord, "topic=orders", "at offset 5 of the topic orders", "end=6"},
+		{"create-topic", "topic=new", "was created", "new partitions"},
+		{"edit-configs?name=orders", "set.retention.ms=1h", "retention.ms is now 1 hour", "retention.ms=3600000"},
+		{"add-partitions?name=orders", "partitions=2", "now has 2 partitions", "partitions=2"},
+		{"empty-topic?name=orders", "confirm=orders", "was emptied", "starts=5"},
+		{"delete-topic?name=orders", "confirm=orders", "was deleted", "^starts=-1$"},
+		{"reset-offsets?name=billing&to=earliest", "offsets=orders+0+0", "were reset", "orders/0=0"},
+		{aSkip, "from=3", "was skipped", "orders/0=4"},
+		{"delete-group?name=billing", "confirm=billing", "was deleted", "end=5starts"},
+	} {
+		t.Run(c.path, func(t *testing.T) {
+			g := run(t, acting())
+			g.seed(t)
+			state := func() string { return g.state(t) + "starts=" + g.starts(t, "orders") }
+			form := g.opened(t, c.path) + c.form
+			var clicks sync.WaitGroup
+			var statuses [2]int
+			var locations [2]string
+			for i := range 2 {
+				clicks.Go(func() { statuses[i], locations[i], _ = g.exchange(t, http.MethodPost, "/console/"+c.path, form) })
+			}
+			clicks.Wait()
+			require.Equal(t, [2]int{http.StatusSeeOther, http.StatusSeeOther}, statuses)
+			for _, location := range locations {
+				require.Contains(t, words(g.page(t, strings.TrimPrefix(location, "/console/"))), c.done)
+			}
+			require.Regexp(t, c.state, state())
+
+			g.seedAgain(t)
+			before := state()
+			g.submit(t, c.path, form, http.StatusOK, "only the first time had an effect")
+			g.submit(t, c.path, form+"&other=value", http.StatusConflict, "already sent with other values")
+			require.Equal(t, before, state())
+		})
+	}
+}
+
+// A browser cancels the first request of a double click.
+func TestACanceledPostStillHasItsResult(t *testing.T) {
+	t.Parallel()
+	arrived, release := make(chan struct{}, 2), make(chan struct{})
+	g := run(t, acting(), plugin.New("slow", plugin.Filter{Topics: []string{"orders"}, Produce: func(ctx context.Context, _ handler.Call, _ *plugin.Record) error {
+		arrived <- struct{}{}
+		<-release
+		return ctx.Err()
+	}}))
+	g.create(t, "orders", 1)
+	form := g.opened(t, "produce?name=orders") + "value=v"
+	ctx, cancel := context.WithCancel(t.Context())
+	go func() {
+		<-arrived
+		cancel()
+	}()
+	req, err := http.NewRequestWithContext(ctx, http.MethodPost, g.url+"/console/produce?name=orders", strings.NewReader(form))
+	require.NoError(t, err)
+	req.Header.Set("Content-Type", "application/x-www-form-urlencoded")
+	_, err = (&http.Transport{DisableKeepAlives: true}).RoundTrip(req)
+	close(release)
+	require.ErrorIs(t, err, context.Canceled)
+	g.submit(t, "produce?name=orders", form, http.StatusOK, "at offset 0")
+	require.Equal(t, "orders partitions=1 end=1", g.state(t))
+}
+
+func TestAFormIsForOneTopicID(t *testing.T) {
+	t.Parallel()
+	g := run(t, acting())
+	g.seed(t)
+	forms := map[string]string{
+		"delete-topic?name=orders": "confirm=orders", "empty-topic?name=orders": "confirm=orders", "add-partitions?name=orders": "partitions=2",
+		"edit-configs?name=orders": "set.retention.ms=1h", "produce?name=orders": "value=v", "send-again?" + aRecord: "topic=orders",
+	}
+	for path, typed := range forms {
+		forms[path] = g.opened(t, path) + typed
+	}
+	g.seedAgain(t)
+	for path, form := range forms {
+		g.submit(t, path, form, http.StatusConflict, "deleted and created again")
+	}
+	require.Equal(t, seeded, g.state(t))
+	require.Equal(t, "0", g.starts(t, "orders"))
+}
+
+func TestAFailedFormIsRepeatedOnlyIfCorrected(t *testing.T) {
+	t.Parallel()
+	g := run(t, acting())
+	g.create(t, "orders", 1)
+	hidden := g.opened(t, "create-topic")
+	g.submit(t, "create-topic", hidden+"topic=orders", http.StatusBadRequest, "TOPIC_ALREADY_EXISTS")
+	_, err := g.admin.DeleteTopic(t.Context(), "orders")
+	require.NoError(t, err)
+	g.submit(t, "create-topic", hidden+"topic=orders", http.StatusBadRequest, "TOPIC_ALREADY_EXISTS")
+	require.Empty(t, g.state(t))
+	g.submit(t, "create-topic", hidden+"topic=other", http.StatusOK, "was created")
+
+	restarted := run(t, acting())
+	restarted.submit(t, "create-topic", hidden+"topic=other", http.StatusConflict, "from before a restart")
+}
+
+func TestConfigsThatDeleteRecordsNeedConsent(t *testing.T) {
+	t.Parallel()
+	g := run(t, acting())
+	g.create(t, "empty", 1)
+	g.submit(t, "edit-configs?name=empty", "set.retention.ms=7", http.StatusOK, "retention.ms is now 7 ms")
+	g.create(t, "orders", 2, &kgo.Record{Partition: 1, Key: []byte("k"), Timestamp: time.Now().Add(-2 * time.Hour)})
+	const path = "edit-configs?name=orders"
+	g.submit(t, path, "set.retention.ms=3h&set.retention.bytes=1GiB", http.StatusOK, "2 configs were changed")
+	before := g.state(t)
+	for form, reason := range map[string]string{
+		"set.retention.ms=7": "retention.ms of 7 ms", "set.retention.ms=1h": "retention.ms of 1 hour",
+		"set.retention.bytes=1": "retention.bytes of", "set.cleanup.policy=compact": "last record of each key",
+	} {
+		g.submit(t, path, form, http.StatusConflict, reason)
+	}
+	_, _, page := g.exchange(t, http.MethodPost, "/console/"+path, "set.retention.ms=1h")
+	consent := "&consent=" + url.QueryEscape(matches(`name="consent" value="([^"]*)"`, page)[0])
+	g.submit(t, path, "set.retention.ms=7"+consent, http.StatusConflict, "has not been saved")
+	require.ElementsMatch(t, strings.Fields(before), strings.Fields(g.state(t)))
+	g.submit(t, path, "set.retention.ms=1h"+consent, http.StatusOK, "retention.ms is now 1 hour")
+}
+
+func TestSearchTakesWhatUsersPaste(t *testing.T) {
+	t.Parallel()
+	g := run(t)
+	g.create(t, "orders", 1,
+		&kgo.Record{Key: []byte("k-1"), Value: []byte(`{"id": 1234}`), Headers: []kgo.RecordHeader{{Key: "trace-id", Value: []byte("tr-1")}}},
+		kgo.StringRecord(`{"id": 12345}`), kgo.StringRecord(`{"id": 1234.5}`))
+	for _, search := range []string{"trace-id: tr-1", "trace-id=tr-1", "trace-id:tr-1", "k-1 ", `"id": 1234`} {
+		require.Equal(t, []string{"0"}, matches(listedOffset, g.page(t, "messages?name=orders&search="+url.QueryEscape(search))), search)
+	}
+	require.Len(t, matches(listedOffset, g.page(t, "messages?name=orders&search=1234")), 3)
+}
+
+func TestAGroupThatHasNotCommittedIsShown(t *testing.T) {
+	t.Parallel()
+	g := run(t)
+	g.seed(t)
+	g.create(t, "other", 1)
+	member := g.connect(t, kgo.ConsumerGroup("fresh"), kgo.ClientID("reader"), kgo.ConsumeTopics("orders"), kgo.DisableAutoCommit())
+	require.NoError(t, member.PollFetches(t.Context()).Err())
+	require.Contains(t, words(g.page(t, "topic?name=orders")), "fresh 5")
+	require.NotContains(t, g.page(t, "topic?name=other"), "fresh")
+	require.Regexp(t, `Commit time orders 0 5 .* reader-[0-9a-f]{8}`, words(g.page(t, "group?name=fresh")))
+}
+
+func TestAFilteredViewSaysSo(t *testing.T) {
+	t.Parallel()
+	g := runWithLogin(t)
+	g.seed(t)
+	g.allow(t, "bob", kadm.NewACLs().Clusters(), kadm.OpDescribe)
+	for _, path := range []string{"/console/", "/console/groups"} {
+		page := g.as(t, "bob", path, http.StatusOK)
+		require.Contains(t, page, "This view is filtered")
+		require.NotRegexp(t, "No group lags|There are no groups", page)
+	}
+	require.NotContains(t, run(t).page(t, ""), "This view is filtered")
+}
