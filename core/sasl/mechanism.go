@@ -89,6 +89,9 @@ type Login struct {
 	Principal security.Principal
 	// Until is when the client's credential expires; zero means never.
 	Until time.Time
+	// Revoked, if it is not nil, reports whether the session must end because its user has been
+	// deleted. It is called for each request, and must not block.
+	Revoked func() bool
 }
 
 // Refused describes a failed authentication.

@@ -53,6 +53,7 @@ var (
 	errTooManyVersions = errors.New("too many ApiVersions requests before authentication")
 	errNoHandshake     = errors.New("SASL token received before SaslHandshake")
 	errAuthFailed      = errors.New("authentication has already failed on this connection")
+	errUserDeleted     = errors.New("the user of this session has been deleted")
 	errTokenSize       = errors.New("SASL token exceeds sasl.max_token_size")
 	errTooManyTokens   = errors.New("too many SASL tokens in one authentication exchange")
 	errNoMechanism     = errors.New("the listener does not offer the mechanism")
@@ -83,12 +84,13 @@ type session struct {
 	principal atomic.Pointer[security.Principal]
 
 	stage             stage
-	versions          int       // number of ApiVersions requests so far
-	versionsSucceeded bool      // an ApiVersions request has succeeded
-	reauthenticating  bool      // the client is re-authenticating, or has done so
-	lastReauth        time.Time // start of the last re-authentication
-	expires           time.Time // when the session expires; zero means never
-	lastMechanism     Mechanism // mechanism of the last successful authentication
+	versions          int         // number of ApiVersions requests so far
+	versionsSucceeded bool        // an ApiVersions request has succeeded
+	reauthenticating  bool        // the client is re-authenticating, or has done so
+	lastReauth        time.Time   // start of the last re-authentication
+	expires           time.Time   // when the session expires; zero means never
+	revoked           func() bool // Login.Revoked of the last successful authentication
+	lastMechanism     Mechanism   // mechanism of the last successful authentication
 
 	// The exchange in progress.
 	bareTokens     bool // tokens have no Kafka header, as after SaslHandshake v0
@@ -149,6 +151,12 @@ func (s *session) Admit(spec handler.Spec, _ int16, clientID string) error {
 		s.recordFailure(s.mechanism.Name(), "", errOtherMechanism, refused) // "": no user name is known
 		return errOtherMechanism
 	case loggedIn:
+		if s.revoked != nil && s.revoked() {
+			if s.sasl.audit != nil {
+				s.sasl.audit.LoginRefused(s.who, s.lastMechanism.Name(), s.Principal().Name, errUserDeleted)
+			}
+			return errUserDeleted
+		}
 		if now := time.Now(); s.expired(now) && (spec.Key != keyHandshake || !s.canReauthenticate(now)) {
 			s.sasl.metrics.expired.Inc()
 			return dispatch.ErrSessionExpired
@@ -418,6 +426,7 @@ func (s *session) complete(ctx context.Context, challenge []byte, login Login) h
 	if lifetime > 0 {
 		s.expires = now.Add(lifetime)
 	}
+	s.revoked = login.Revoked
 	s.principal.Store(&login.Principal)
 	s.stage, s.lastMechanism, s.exchange = loggedIn, s.mechanism, nil
 	s.sasl.metrics.recordResult(s.mechanism.Name(), s.reauthenticating, succeeded, s.elapsed)

@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/iggykafka/gateway/core/security"
+	"github.com/iggykafka/gateway/security/internal/revocation"
 )
 
 // Checker reports whether a password is correct for a user; scram.Passwords
@@ -26,4 +27,9 @@ func (c checked) Verify(ctx context.Context, _ security.Requester, user, passwor
 		return ErrWrong
 	}
 	return nil
+}
+
+// WatchUser implements revocation.Source.
+func (c checked) WatchUser(user string) (revoked func() bool) {
+	return revocation.Watch(c.checker, user)
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/iggykafka/gateway/core/sasl"
 	"github.com/iggykafka/gateway/core/security"
+	"github.com/iggykafka/gateway/security/internal/revocation"
 )
 
 // Name is the mechanism's name.
@@ -95,7 +96,7 @@ func (e *exchange) Next(ctx context.Context, token []byte) ([]byte, *sasl.Login,
 	case authzID != "" && authzID != user:
 		return nil, nil, &sasl.Refused{User: user, Message: otherUser}
 	}
-	return []byte{}, &sasl.Login{Principal: security.User(user)}, nil
+	return []byte{}, &sasl.Login{Principal: security.User(user), Revoked: revocation.Watch(e.passwords, user)}, nil
 }
 
 // parse splits a token into authorization ID, user and password, which NUL

@@ -9,6 +9,7 @@ import (
 
 	"github.com/iggykafka/gateway/core/sasl"
 	"github.com/iggykafka/gateway/core/security"
+	"github.com/iggykafka/gateway/security/internal/revocation"
 )
 
 // exchange is one SCRAM authentication.
@@ -113,7 +114,7 @@ func (e *exchange) clientFinal(token []byte) ([]byte, *sasl.Login, error) {
 	case err != nil || !e.conversation.Valid():
 		return nil, nil, e.failure(errWrongPassword)
 	}
-	return []byte(serverFinal), &sasl.Login{Principal: security.User(e.user)}, nil
+	return []byte(serverFinal), &sasl.Login{Principal: security.User(e.user), Revoked: revocation.Watch(e.mechanism.users, e.user)}, nil
 }
 
 // hasDuplicateNonce reports whether a client-final message has the client's nonce twice.

@@ -8,6 +8,7 @@ import (
 
 	"github.com/iggykafka/gateway/core/security"
 	"github.com/iggykafka/gateway/security/internal/passwordcache"
+	"github.com/iggykafka/gateway/security/internal/revocation"
 )
 
 // Passwords checks plaintext passwords, as PLAIN sends them, against SCRAM
@@ -18,6 +19,7 @@ import (
 // at once, to leave CPU for other work. A correct password is cached for as long
 // as its credential is unchanged, so returning clients cost almost nothing.
 type Passwords struct {
+	users      security.ScramCredentials
 	mechanisms []*Mechanism
 	slots      *security.CPULimiter // a semaphore: Take acquires, Give releases, Yield lets other work run
 	cache      *passwordcache.Passwords[verified]
@@ -39,7 +41,7 @@ func NewPasswords(users security.ScramCredentials, slots *security.CPULimiter) *
 	if slots == nil {
 		slots = security.NewCPULimiter()
 	}
-	p := &Passwords{slots: slots, cache: passwordcache.New[verified](maxCached)}
+	p := &Passwords{users: users, slots: slots, cache: passwordcache.New[verified](maxCached)}
 	for _, number := range security.ScramMechanisms {
 		p.mechanisms = append(p.mechanisms, New(number, users))
 	}
@@ -49,7 +51,7 @@ func NewPasswords(users security.ScramCredentials, slots *security.CPULimiter) *
 // Only returns a checker that ignores the credentials of all but the named SASL mechanisms.
 func (p *Passwords) Only(mechanisms []string) *Passwords {
 	// The cache is not shared, because it has passwords that matched the other credentials.
-	only := &Passwords{slots: p.slots, cache: passwordcache.New[verified](maxCached)}
+	only := &Passwords{users: p.users, slots: p.slots, cache: passwordcache.New[verified](maxCached)}
 	for _, m := range p.mechanisms {
 		if slices.Contains(mechanisms, m.Name()) {
 			only.mechanisms = append(only.mechanisms, m)
@@ -86,6 +88,12 @@ func (p *Passwords) Check(ctx context.Context, user, password string) (bool, err
 		}
 	}
 	return correct, nil
+}
+
+// WatchUser returns a function that reports whether the sessions of a user must end, because it was deleted. It returns
+// nil if the credentials cannot tell.
+func (p *Passwords) WatchUser(user string) (revoked func() bool) {
+	return revocation.Watch(p.users, user)
 }
 
 // isCached reports whether a password is cached and its credential is

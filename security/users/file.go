@@ -3,10 +3,10 @@ package users
 import (
 	"bufio"
 	"bytes"
+	"crypto/sha256"
 	"errors"
 	"fmt"
 	"io/fs"
-	"os"
 	"strings"
 	"time"
 
@@ -39,8 +39,12 @@ const errorLogInterval = 5 * time.Second
 
 // watchFile loads the file, and reloads it whenever it changes.
 func (s *Store) watchFile(w *filewatch.Watch) error {
-	s.fileInfo, _ = os.Stat(s.file)
-	if err := s.readFile(); err != nil {
+	raw, err := readContent(s.file)
+	if err == nil {
+		s.fileSum = sha256.Sum256(raw)
+		err = s.loadFile(raw)
+	}
+	if err != nil {
 		w.Stop()
 		return err
 	}
@@ -49,18 +53,21 @@ func (s *Store) watchFile(w *filewatch.Watch) error {
 	return nil
 }
 
-// poll reloads the file if it has changed. It also rereads an unchanged file
-// after an error, because the cause may have been its permissions, for example.
+// poll reloads the file if its content has changed. Its size and time would not do: a new
+// password leaves the size as it is, and some tools give all files the same time.
 // If the reload fails, the previous users stay in effect and the error is logged
 // once.
 func (s *Store) poll(now time.Time) {
-	info, _ := os.Stat(s.file)
-	changed := s.watch.Forced() || !sameFile(s.fileInfo, info)
-	if !changed && s.fileErr == "" {
+	raw, err := readContent(s.file)
+	sum := sha256.Sum256(raw)
+	changed := s.watch.Forced() || sum != s.fileSum
+	if err == nil && !changed && s.fileErr == "" {
 		return
 	}
-	s.fileInfo = info
-	err := s.readFile()
+	s.fileSum = sum
+	if err == nil {
+		err = s.loadFile(raw)
+	}
 	s.failing.Store(err != nil)
 	if err != nil {
 		if s.fileErr != err.Error() || changed && now.Sub(s.loggedAt) >= errorLogInterval {
@@ -87,31 +94,33 @@ func (s *Store) registerMetrics(reg prometheus.Registerer) error {
 	return set.Register(reg)
 }
 
-func sameFile(a, b os.FileInfo) bool {
-	if a == nil || b == nil {
-		return a == nil && b == nil
-	}
-	return os.SameFile(a, b) && a.ModTime().Equal(b.ModTime()) && a.Size() == b.Size()
-}
-
 // Check validates the users file as Store.Start would.
 func (c Config) Check() error {
 	if c.UsersFile == "" {
 		return nil
 	}
-	_, _, err := read(c.UsersFile)
+	raw, err := readContent(c.UsersFile)
+	if err != nil {
+		return err
+	}
+	_, _, err = parseContent(c.UsersFile, raw)
 	return err
 }
 
-// read returns the credentials in a users file, and the set of its user names.
-func read(file string) (map[id]security.ScramCredential, map[string]bool, error) {
+// readContent reads a users file.
+func readContent(file string) ([]byte, error) {
 	raw, err := smallfile.Read(file, maxFile)
 	if errors.Is(err, fs.ErrNotExist) {
 		err = fmt.Errorf("%w; \"kafka-gateway scram NAME\" prints the lines for this file", err)
 	}
 	if err != nil {
-		return nil, nil, fmt.Errorf("sasl.users_file: %s %w", file, err)
+		return nil, fmt.Errorf("sasl.users_file: %s %w", file, err)
 	}
+	return raw, nil
+}
+
+// parseContent returns the credentials in a users file, and the set of its user names.
+func parseContent(file string, raw []byte) (map[id]security.ScramCredential, map[string]bool, error) {
 	fixed, names, err := parseFile(raw)
 	if err != nil {
 		return nil, nil, fmt.Errorf("sasl.users_file: %s: %w", file, err)
@@ -119,9 +128,9 @@ func read(file string) (map[id]security.ScramCredential, map[string]bool, error)
 	return fixed, names, nil
 }
 
-// readFile loads the file and puts its users into effect.
-func (s *Store) readFile() error {
-	fixed, names, err := read(s.file)
+// loadFile puts the users in the file's content into effect.
+func (s *Store) loadFile(raw []byte) error {
+	fixed, names, err := parseContent(s.file, raw)
 	if err != nil {
 		return err
 	}
@@ -135,6 +144,7 @@ func (s *Store) readFile() error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.fixed, s.fileUsers, s.fixedShapes = fixed, names, shapeCounts
+	s.sessions.Update(s.exists)
 	return nil
 }
 

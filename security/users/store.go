@@ -3,9 +3,9 @@ package users
 import (
 	"cmp"
 	"context"
+	"crypto/sha256"
 	"fmt"
 	"maps"
-	"os"
 	"slices"
 	"strings"
 	"sync"
@@ -20,6 +20,7 @@ import (
 	"github.com/iggykafka/gateway/internal/storage/entrysync"
 	"github.com/iggykafka/gateway/internal/storage/format"
 	"github.com/iggykafka/gateway/internal/util/filewatch"
+	"github.com/iggykafka/gateway/security/internal/revocation"
 )
 
 // kind identifies SCRAM credentials among the entries of the backend's key-value store.
@@ -33,16 +34,19 @@ type Store struct {
 	maxCredentials int             // maximum number of stored credentials; 0: unlimited
 	log            *zap.Logger
 
-	watch    *filewatch.Watch // watches the file after its first load
-	fileInfo os.FileInfo      // the file when it was last read; nil for none
-	fileErr  string           // the error of that read, if any
-	loggedAt time.Time        // when that error was last logged
-	failing  atomic.Bool      // whether there is such an error, for the metric
+	watch    *filewatch.Watch  // watches the file after its first load
+	fileSum  [sha256.Size]byte // hash of the content that was last read
+	fileErr  string            // the error of that read, if any
+	loggedAt time.Time         // when that error was last logged
+	failing  atomic.Bool       // whether there is such an error, for the metric
 
 	// reloader reloads the stored credentials after a change through another gateway, or a write
 	// whose outcome is unknown. Its lock is held during a change.
 	reloader *entrysync.Reader
 	shared   bool // several gateways are active
+
+	// sessions is updated under mu, after each change of the credentials.
+	sessions revocation.Tracker
 
 	mu        sync.RWMutex
 	stored    map[id]security.ScramCredential // from the backend
@@ -126,6 +130,7 @@ func (s *Store) load(ctx context.Context) error {
 		}
 		s.put(key, &c)
 	}
+	s.sessions.Update(s.exists)
 	return nil
 }
 
@@ -176,6 +181,23 @@ func (s *Store) ScramCredential(user string, mechanism int8) (security.ScramCred
 	}
 	c, ok := s.stored[key]
 	return c, ok
+}
+
+// WatchUser returns a function that reports whether the sessions of a user must end, because it was deleted.
+func (s *Store) WatchUser(user string) (revoked func() bool) {
+	s.mu.RLock()
+	defer s.mu.RUnlock()
+	return s.sessions.Watch(user, s.exists(user))
+}
+
+// exists reports whether a user has any credential. The caller holds s.mu.
+func (s *Store) exists(user string) bool {
+	for _, mechanism := range security.ScramMechanisms {
+		if _, stored := s.stored[id{user, mechanism}]; stored {
+			return true
+		}
+	}
+	return s.fileUsers[user]
 }
 
 // ScramUsers implements security.ScramCredentials.
@@ -250,6 +272,7 @@ func (s *Store) AlterScramCredentials(ctx context.Context, changes []security.Sc
 		kept.Salt, kept.StoredKey, kept.ServerKey = slices.Clone(kept.Salt), slices.Clone(kept.StoredKey), slices.Clone(kept.ServerKey)
 		s.put(id{change.User, change.Mechanism}, &kept)
 	}
+	s.sessions.Update(s.exists)
 	return nil
 }
 
