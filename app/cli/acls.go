@@ -15,6 +15,7 @@ import (
 
 	"github.com/iggykafka/gateway/app/internal/command"
 	"github.com/iggykafka/gateway/internal/util/parse"
+	"github.com/iggykafka/gateway/security/ssl"
 )
 
 // This file has the "acls" commands. They share one set of flags, which describe the ACLs to create
@@ -156,6 +157,9 @@ func (f *aclFlags) checkEffective() error {
 			return fmt.Errorf("principal types are case-sensitive; write User:%s", name)
 		case strings.Contains(name, ",") && !strings.Contains(name, "="): // not a distinguished name
 			return fmt.Errorf("%q is a list; repeat the flag for each principal", name)
+		}
+		if err := ssl.CheckPrincipal(principal); err != nil {
+			return err
 		}
 	}
 	for _, host := range slices.Concat(f.allow.hosts, f.deny.hosts) {

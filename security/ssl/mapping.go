@@ -28,7 +28,9 @@ const rulePattern = `(DEFAULT)|RULE:((?:\\.|[^\\/])*)/((?:\\.|[^\\/])*)/([LU]?).
 
 var (
 	ruleSplitter = regexp.MustCompile(`[\s\v]*(` + rulePattern + `)[\s\v]*(?:,|$)`)
-	ruleParser   = regexp.MustCompile(`^(?:` + rulePattern + `)`)
+	// doubledBackslash matches exactly two backslashes before a letter.
+	doubledBackslash = regexp.MustCompile(`(?:^|[^\\])\\\\([A-Za-z])`)
+	ruleParser       = regexp.MustCompile(`^(?:` + rulePattern + `)`)
 )
 
 // mapping turns a certificate's subject into a principal name, using the first
@@ -87,6 +89,10 @@ func parseRule(text string) (r rule, empty bool, err error) {
 		r.changeCase = lower
 	case "U":
 		r.changeCase = upper
+	}
+	if doubled := doubledBackslash.FindStringSubmatch(found[2]); doubled != nil {
+		return r, false, fmt.Errorf(`the pattern of %s has \\%[2]s, which matches a backslash and the letter %[2]s, and so can give a client another user's name; `+
+			`only server.properties doubles backslashes, so write \%[2]s, or \x5c%[2]s for a real backslash`, text, doubled[1])
 	}
 	if hasJavaOnlyClass(found[2]) {
 		return r, false, fmt.Errorf("the pattern of %q uses a nested character class or &&; this Java syntax is not supported", text)

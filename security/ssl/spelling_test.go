@@ -1,0 +1,54 @@
+package ssl
+
+import (
+	"crypto/x509/pkix"
+	"encoding/asn1"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+func TestCheckPrincipal(t *testing.T) {
+	t.Parallel()
+	for _, name := range []string{"alice", "*", "a=b", "cn=alice,o=shop", "O=shop,CN=billing", `CN=a\, b+OU=c`, "2.5.4.5=#130131,CN=a"} {
+		require.NoError(t, CheckPrincipal("User:"+name))
+	}
+	for printed, want := range map[string]string{
+		"O=shop, CN=billing":          "User:O=shop,CN=billing if keytool printed it, or User:CN=billing,O=shop if openssl did",
+		"CN = billing, O = shop":      "write User:O=shop,CN=billing",
+		"/CN=billing/O=shop":          "write User:O=shop,CN=billing",
+		"subject=O=shop,CN=billing":   "write User:O=shop,CN=billing",
+		`O="shop, Inc."`:              `write User:O=shop\, Inc.`,
+		`CN=J\C3\BCrgen`:              "write User:CN=Jürgen",
+		"emailAddress=a@b,CN=billing": "write User:1.2.840.113549.1.9.1=#1603614062,CN=billing",
+	} {
+		require.ErrorContains(t, CheckPrincipal("User:"+printed), want)
+	}
+}
+
+// The principal of a certificate is never refused.
+func FuzzCheckPrincipal(f *testing.F) {
+	for _, value := range []string{"a", " a ", "a, b", `"a"`, "#12", "a=b+c", `a\`, "\x00", "ü"} {
+		f.Add(value)
+	}
+	f.Fuzz(func(t *testing.T, value string) {
+		_ = CheckPrincipal("User:" + value) // must not panic
+		subject, err := asn1.Marshal(pkix.Name{CommonName: value, Organization: []string{"shop"}}.ToRDNSequence())
+		if err != nil {
+			t.Skip()
+		}
+		name, err := distinguishedName(subject)
+		require.NoError(t, err)
+		require.NoError(t, CheckPrincipal("User:"+name))
+	})
+}
+
+func TestDoubledBackslashInAMappingRule(t *testing.T) {
+	t.Parallel()
+	_, err := parseMapping(`RULE:^CN=[\\s]*([a-z]+)$/$1/`)
+	require.ErrorContains(t, err, `so write \s`)
+	for _, rule := range []string{`RULE:^CN=[\s]*(.+)$/$1/`, `RULE:^CN=(.+)\\,.*$/$1/`, `RULE:^CN=\\\w(.+)$/$1/`, `RULE:^CN=a\x5cs(.+)$/$1/`} {
+		_, err := parseMapping(rule)
+		require.NoError(t, err, rule)
+	}
+}
