@@ -100,7 +100,7 @@ func (l *loginSettings) build() (sasl.Mechanism, error) {
 	case l.user == "" || l.password == "":
 		return nil, errors.New("needs a username and a password in sasl.jaas.config, or sasl.username and sasl.password")
 	}
-	mechanism, err := parsePasswordMechanism(l.mechanism)
+	mechanism, _ := parsePasswordMechanism(l.mechanism) // its error would quote a value of the file
 	login := passwordLogin{user: l.user, password: l.password}
 	switch mechanism {
 	case mechanismPlain:
@@ -110,7 +110,7 @@ func (l *loginSettings) build() (sasl.Mechanism, error) {
 	case mechanismSHA512:
 		login.Mechanism = scram.Auth{User: l.user, Pass: l.password}.AsSha512Mechanism()
 	default:
-		return nil, fmt.Errorf("sasl.mechanism: %w", err)
+		return nil, errors.New("sasl.mechanism: is not one of PLAIN, SCRAM-SHA-256, SCRAM-SHA-512")
 	}
 	return login, nil
 }

@@ -44,7 +44,26 @@ func parseProperties(content []byte) (clientProperties, error) {
 	for key, value := range parsed.Map() {
 		p[key] = strings.TrimSpace(value) // as Kafka's clients do
 	}
-	return p, nil
+	return p, p.checkLineEnds()
+}
+
+// quotedProperties are those whose values can appear in messages.
+var quotedProperties = []string{
+	"bootstrap.servers", "metadata.broker.list", "security.protocol", "sasl.mechanism", "sasl.mechanisms", "sasl.username",
+	"ssl.ca.location", "ssl.certificate.location", "ssl.key.location", "ssl.keystore.location", "ssl.truststore.location",
+}
+
+// secretProperty matches the beginning of a property that has a secret.
+var secretProperty = regexp.MustCompile(`(?i)(password|secret|token|user\.info|jaas\.config|\.key|\.pem)\s*=|\.(password|jaas\.config|user\.info)[:\s]`)
+
+// checkLineEnds rejects a file in which a secret has become a part of another property, before any message can show it.
+func (p clientProperties) checkLineEnds() error {
+	for _, name := range quotedProperties {
+		if secretProperty.MatchString(p[name]) {
+			return fmt.Errorf("%s: its value contains another property; put each property on a line of its own", name)
+		}
+	}
+	return nil
 }
 
 // brokers returns the bootstrap addresses in the properties, or nil if there are none.
@@ -91,7 +110,7 @@ func readProperties(name string) (file propertiesFile, err error) {
 	}
 	protocol, err := parse.Enum(cmp.Or(p["security.protocol"], "PLAINTEXT"), "PLAINTEXT", "SSL", "SASL_PLAINTEXT", "SASL_SSL")
 	if err != nil {
-		return file, fmt.Errorf("security.protocol: %w", err)
+		return file, errors.New("security.protocol: is not one of PLAINTEXT, SSL, SASL_PLAINTEXT, SASL_SSL")
 	}
 	file = propertiesFile{properties: p, usesTLS: strings.HasSuffix(protocol, "SSL")}
 	if strings.HasPrefix(protocol, "SASL") {
