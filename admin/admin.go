@@ -30,7 +30,8 @@ type Route struct {
 	// the coordinator must not be called. Other routes return 503 then.
 	Always bool
 	// Audience is who may use the route if admin.basic_auth is on. Only a route for
-	// [Everyone] is then served while the gateway starts and stops.
+	// [Everyone] is then served while the gateway starts and stops. Without that key,
+	// a gateway that restricts Kafka clients serves the other routes only on loopback.
 	Audience Audience
 }
 

@@ -12,8 +12,8 @@ import (
 type Config struct {
 	// Listen is the host:port of the admin HTTP listener, which serves metrics, health
 	// checks and the web console (default 127.0.0.1:9644; "": disabled). Port 0 picks
-	// a free port. Without admin.basic_auth, bind it to an address that only operators
-	// can reach.
+	// a free port. If the gateway has authentication or an authorizer, the console needs
+	// admin.basic_auth on any address but loopback.
 	Listen string `koanf:"listen"`
 	// Certificate is the PEM file with a certificate chain that makes the admin listener
 	// serve HTTPS, also to probes and scrapers (default "": plain HTTP). It is reloaded

@@ -95,6 +95,8 @@ func (l *Listener) handle(r Route) (err error) {
 	h, guarded := r.Handler, l.cfg.BasicAuth && r.Audience != Everyone
 	if guarded {
 		h = l.auth.guard(r.Audience, h)
+	} else if r.Audience != Everyone {
+		h = l.unlessExposed(h)
 	}
 	if guarded || !r.Always { // users and ACLs are in the store
 		h = l.whileUsable(h)
@@ -143,6 +145,9 @@ func (l *Listener) Start(ctx context.Context) error {
 func (l *Listener) announce(addr *net.TCPAddr) {
 	switch {
 	case addr.IP.IsLoopback():
+	case l.closed():
+		l.log.Info("the admin listener serves only probes and metrics, because the gateway restricts Kafka clients: "+
+			"set admin.basic_auth for the console", zap.Stringer("address", addr))
 	case !l.cfg.BasicAuth:
 		l.log.Warn("the admin listener has no authentication and is not bound to the loopback interface: "+
 			"set admin.basic_auth, or restrict access with a firewall or a network policy", zap.Stringer("address", addr))

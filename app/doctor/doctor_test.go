@@ -106,7 +106,7 @@ func TestLoopbackIsAdvertisedToTheNetwork(t *testing.T) {
 	addr := gatewaytest.Start(t)
 	r := doctor.Examine(t.Context(), doctor.Setup{Bootstrap: []string{addr}, Local: true, Listeners: []doctor.Listener{{Key: "listen", Listen: "0.0.0.0:9092", Protocol: "PLAINTEXT"}}, Authorizer: true, Admin: "0.0.0.0:1"})
 	require.Equal(t, doctor.Warn, only(t, r, "advertised").Status)
-	require.Len(t, of(r, "exposure"), 2)
+	require.Contains(t, only(t, r, "exposure").Text, "without encryption or authentication", "with an authorizer, the console is closed")
 }
 
 func TestRecordsFromTheFuture(t *testing.T) {

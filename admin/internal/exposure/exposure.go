@@ -29,6 +29,16 @@ func (f Facts) NeedsLogin() (reasons []string) {
 	if !f.Dev && !f.onLoopback() {
 		reasons = append(reasons, "The admin listener is not bound to a loopback address.")
 	}
+	return append(reasons, f.protections()...)
+}
+
+// BypassesKafkaSecurity reports whether other machines could see, without a login, what the Kafka listeners protect.
+func (f Facts) BypassesKafkaSecurity() bool {
+	return f.Address != nil && !f.BasicAuth && !f.onLoopback() && len(f.protections()) > 0
+}
+
+// protections describes what restricts Kafka clients.
+func (f Facts) protections() (reasons []string) {
 	if f.Authorizer {
 		reasons = append(reasons, "The gateway has an authorizer.")
 	}
