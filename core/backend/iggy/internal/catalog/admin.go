@@ -131,6 +131,9 @@ func (c *Catalog) create(ctx context.Context, at driver.Topic, settings driver.T
 	server := c.deps.Server
 	err := server.CreateTopic(ctx, at, settings)
 	if driver.IsMissing(err) { // the stream was deleted
+		if err := OccupyGrantedIDs(ctx, server, c.deps.Log, at.Stream); err != nil {
+			return err
+		}
 		if _, err := server.EnsureStream(ctx, at.Stream); err != nil {
 			return err
 		}
