@@ -606,8 +606,8 @@ log:
 admin:
   # The host:port of the admin HTTP listener, which serves metrics, health
   # checks and the web console (default 127.0.0.1:9644; "": disabled). Port 0
-  # picks a free port. Without admin.basic_auth, bind it to an address that only
-  # operators can reach.
+  # picks a free port. If the gateway has authentication or an authorizer, the
+  # console needs admin.basic_auth on any address but loopback.
   listen: "127.0.0.1:9644"
 
   # The PEM file with a certificate chain that makes the admin listener serve
@@ -811,8 +811,8 @@ sasl:
   plain:
     # Selects how PLAIN passwords are verified (default auto). "scram" checks
     # them against the users' SCRAM credentials. "iggy" checks them against the
-    # Iggy server's users. "auto" means iggy if storage.backend is iggy, and
-    # scram otherwise. A custom build can add other choices.
+    # Iggy server's users. "auto" means iggy if authorization.authorizer is
+    # iggy, and scram otherwise. A custom build can add other choices.
     passwords: auto
 
   iggy:

@@ -1,6 +1,7 @@
 package app
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -93,7 +94,8 @@ func TestNoUsersIsToldOf(t *testing.T) {
 	}{
 		{sasl(), &securitytest.Users{}, true},
 		{sasl("sasl.plain.passwords", "scram", "storage.backend", "iggy"), &securitytest.Users{}, true},
-		{sasl("storage.backend", "iggy"), &securitytest.Users{}, false},
+		{sasl("storage.backend", "iggy"), &securitytest.Users{}, true},
+		{sasl("storage.backend", "iggy", "authorization.authorizer", "iggy"), &securitytest.Users{}, false},
 		{sasl("sasl.plain.passwords", "mine"), &securitytest.Users{}, false}, // of another module
 		{sasl("sasl.plain.passwords", "iggy", "storage.backend", "iggy"), &securitytest.Users{}, false},
 		{sasl("sasl.oauthbearer.jwks", "keys.json", "sasl.oauthbearer.expected_issuer", "i", "sasl.oauthbearer.expected_audience", "a"), &securitytest.Users{}, false},
@@ -153,5 +155,58 @@ func TestFilesOfTheConfiguration(t *testing.T) {
 	l.Storage.Backend, l.SASL.OAuthBearer.JWKS = "memory", "https://issuer/keys"
 	for _, f := range l.files() {
 		require.NotContains(t, []string{"storage.dir", "sasl.oauthbearer.jwks"}, f.Key)
+	}
+}
+
+func TestListenerWithoutProtocolIsRefusedBesideAuthentication(t *testing.T) {
+	t.Parallel()
+	const public, sasl = "listen=0.0.0.0:9092 advertise=kafka ", "listeners.more.listen=127.0.0.1:0 listeners.more.protocol=SASL_PLAINTEXT "
+	for settings, key := range map[string]string{
+		public:                               "",
+		sasl:                                 "",
+		public + sasl:                        "protocol",
+		public + "sasl.users_file=users":     "protocol",
+		public + sasl + "protocol=PLAINTEXT": "",
+		"protocol=SASL_PLAINTEXT listeners.more.listen=10.0.0.1:1": "listeners.more.protocol",
+	} {
+		flags := map[string]string{}
+		for setting := range strings.FieldsSeq(settings) {
+			name, value, _ := strings.Cut(setting, "=")
+			flags[name] = value
+		}
+		l, err := load("", nil, flags)
+		require.NoError(t, err, "commands that open no listener must work with %s", settings)
+		if key == "" {
+			require.NoError(t, l.checkOpenListeners(), settings)
+			continue
+		}
+		require.ErrorContains(t, l.checkOpenListeners(), `"`+key+`: PLAINTEXT"`, settings)
+	}
+}
+
+func TestSuperUserThatNoCertificateCanBe(t *testing.T) {
+	t.Parallel()
+	_, err := load("", nil, map[string]string{"authorization.authorizer": "acls", "authorization.super_users": `["User:CN = admin, O = shop"]`})
+	require.ErrorContains(t, err, "write User:O=shop,CN=admin")
+}
+
+func TestHelmRefusesListenersWithoutProtocol(t *testing.T) {
+	t.Parallel()
+	const external = "externalService: {listener: out}\nconfig: {listeners.out: {listen: ':9094', advertise: example.com"
+	for values, key := range map[string]string{
+		"config: {sasl.users_file: /users}":                                                         "config.protocol",
+		"config: {sasl.users_file: /users, protocol: PLAINTEXT}":                                    "",
+		"config: {sasl.users_file: /users}\nenv: [{name: KAFKA_GATEWAY_PROTOCOL, value: SASL_SSL}]": "",
+		external + "}}":                      "config.listeners.out.protocol",
+		external + ", protocol: PLAINTEXT}}": "",
+		external + ", protocol: SASL_SSL}}":  "config.protocol",
+	} {
+		output, err := helmTemplate(t, helmIggy+values)
+		if key == "" {
+			require.NoError(t, err, "%s", output)
+			continue
+		}
+		require.Error(t, err, values)
+		require.Contains(t, string(output), "set "+key+" to SASL_SSL", values)
 	}
 }

@@ -24,6 +24,9 @@ func (p program) commands(ctx context.Context) *cobra.Command {
 	flags := newConfigFlags(p)
 	var exitWithStdin, check bool
 	serve := func(p program, l loaded, _ []string) error {
+		if err := l.checkOpenListeners(); err != nil {
+			return err
+		}
 		if check {
 			return p.preflight(l)
 		}

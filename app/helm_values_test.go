@@ -19,7 +19,7 @@ tolerations: [{key: kafka, operator: Exists}]
 priorityClassName: high
 affinity: {podAntiAffinity: {requiredDuringSchedulingIgnoredDuringExecution: [{topologyKey: zone, labelSelector: {matchLabels: {app: primary}}}]}}
 `
-	helmNodePorts = helmScaleOut + `config: {listeners.external: {listen: ':9094', advertise: 'example.com:3009$(POD_INDEX)'}}
+	helmNodePorts = helmScaleOut + `config: {listeners.external: {listen: ':9094', advertise: 'example.com:3009$(POD_INDEX)', protocol: PLAINTEXT}}
 externalService: {listener: external, type: NodePort, annotations: {name: $(POD_NAME).example.com}}
 `
 )

@@ -1,6 +1,7 @@
 package app
 
 import (
+	"errors"
 	"fmt"
 	"io"
 	"strings"
@@ -96,7 +97,7 @@ func configCommand(flags *configFlags) *cobra.Command {
 	}, func(p program, l loaded, _ []string) error {
 		err := config.WriteValues(p.out, l.keyTree().Keys(), l.origin)
 		l.writeKafkaSettings(p.out)
-		return err
+		return errors.Join(err, l.checkOpenListeners())
 	})
 	wantExample, showConfig := c.Flags().Bool("example", false, "print a configuration file with all keys and their defaults"), c.RunE
 	c.RunE = func(c *cobra.Command, args []string) error {

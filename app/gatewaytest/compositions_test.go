@@ -407,7 +407,7 @@ func TestDocumentedCompositions(t *testing.T) {
 		},
 		{
 			source: "package iggyusers", name: "Candidate",
-			options: with{withSecurity(sasl.Module, plain.Module, iggyusers.Candidate), onIggy(), saslListener("PLAIN")},
+			options: with{withSecurity(sasl.Module, plain.Module, iggyusers.Candidate), onIggy(), saslListener("PLAIN"), passwordsFrom(iggyusers.Name)},
 			checks:  checks(acceptsPassword(iggytest.Username, iggytest.Password)),
 		},
 		{

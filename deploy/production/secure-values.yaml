@@ -9,7 +9,7 @@ config:
     key: /run/secrets/kafka-tls/tls.key
   sasl:
     users_file: /run/secrets/kafka-users/users
-    max_reauth: 1h # a deleted user loses access within an hour
+    max_reauth: 1h # an old password loses access within an hour
   authorization:
     authorizer: acls
     super_users: ["User:admin"]

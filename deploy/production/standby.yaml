@@ -7,7 +7,7 @@ tls:
   key: /etc/kafka-gateway/tls.key
 sasl:
   users_file: /etc/kafka-gateway/users
-  max_reauth: 1h                  # a deleted user loses access within an hour
+  max_reauth: 1h                  # an old password loses access within an hour
   plain:
     passwords: scram              # the gateway's users, not Iggy's
 authorization:

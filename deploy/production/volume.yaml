@@ -8,7 +8,7 @@ tls:
   key: /etc/kafka-gateway/tls.key
 sasl:
   users_file: /etc/kafka-gateway/users
-  max_reauth: 1h                  # a deleted user loses access within an hour
+  max_reauth: 1h                  # an old password loses access within an hour
 authorization:
   authorizer: acls
   super_users: ["User:admin"]

@@ -4,8 +4,8 @@ package plain
 type Config struct {
 	// Passwords selects how PLAIN passwords are verified (default auto). "scram"
 	// checks them against the users' SCRAM credentials. "iggy" checks them against the
-	// Iggy server's users. "auto" means iggy if storage.backend is iggy, and scram
-	// otherwise. A custom build can add other choices.
+	// Iggy server's users. "auto" means iggy if authorization.authorizer is iggy, and
+	// scram otherwise. A custom build can add other choices.
 	Passwords string `koanf:"passwords"`
 }
 

@@ -96,7 +96,7 @@ securityContext: {}
 # A Service for clients outside the cluster; with scaleOut, one for each pod. Its port is the one
 # that the listener advertises, which for NodePort is also the port on the nodes.
 externalService:
-  # The name of a listener in config.listeners. Setting it creates the Service.
+  # The name of a listener in config.listeners. Setting it creates the Service. The listener must set its protocol.
   listener: ""
   # LoadBalancer (default), NodePort or ClusterIP.
   type: ""

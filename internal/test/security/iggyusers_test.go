@@ -46,6 +46,7 @@ func withIggyUsers(t *testing.T, change func(*app.Config), test func(*usersBox))
 			gatewaytest.Listener("secure", server.ListenerConfig{Protocol: "SASL_PLAINTEXT"}, &b.addr),
 			fx.Decorate(func(*zap.Logger) *zap.Logger { return zap.New(core) }),
 			gatewaytest.Config(func(c *app.Config) {
+				c.SASL.Plain.Passwords = "iggy"
 				c.SASL.Logins.FailureDelay = 0
 				c.SASL.Iggy.CacheTime, c.SASL.Iggy.Timeout = 200*time.Millisecond, 10*time.Second
 				if change != nil {
@@ -157,5 +158,12 @@ func TestServerAwayAtLogin(t *testing.T) {
 		unknown("carol")
 		b.server.Start()
 		require.Eventually(b, func() bool { return b.login(iggytest.Username, iggytest.Password) == nil }, patience, tick)
+	})
+}
+
+func TestIggyUsersCannotLogInByDefault(t *testing.T) {
+	byDefault := func(c *app.Config) { c.SASL.Plain = app.DefaultConfig().SASL.Plain }
+	withIggyUsers(t, byDefault, func(b *usersBox) {
+		require.ErrorContains(b, b.login(iggytest.Username, iggytest.Password), "Invalid username or password")
 	})
 }

@@ -1,3 +1,4 @@
+{{- include "gateway.checkProtocols" . -}}
 apiVersion: v1
 kind: ConfigMap
 metadata:

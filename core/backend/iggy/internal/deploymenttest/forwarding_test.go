@@ -92,7 +92,7 @@ func TestControllerHandlesTheRequestOfTheClient(t *testing.T) {
 
 		deleteThrough(a, "other")
 		require.Equal(t, []int32{2, 0}, []int32{onController.handled.Load(), onMember.handled.Load()})
-	}, configure(func(c *app.Config) { c.Server.Protocol = "SASL_PLAINTEXT" }))
+	}, configure(func(c *app.Config) { c.Server.Protocol, c.SASL.Plain.Passwords = "SASL_PLAINTEXT", "iggy" }))
 }
 
 func TestQuotasApplyOnTheGatewayOfTheClient(t *testing.T) {
