@@ -51,6 +51,7 @@ type ShareOffset struct {
 	Partition   int32
 	StartOffset int64 // -1 if unknown
 	Lag         int64 // number of records still to be processed, or -1 if unknown
+	Kept        int64 // number of those that have failed, and wait for a later delivery or for their dead letter
 }
 
 // ShareHeartbeatRequest holds the parameters of a ShareGroupHeartbeat request. Except in a

@@ -21,10 +21,11 @@ import (
 type lagRow struct {
 	Topic     string `json:"topic"`
 	Partition int32  `json:"partition"`
-	Committed int64  `json:"committed"` // −1: no committed offset
-	Start     int64  `json:"start"`     // −1: unknown
-	End       int64  `json:"end"`       // −1: unknown
-	Lag       int64  `json:"lag"`       // −1: unknown
+	Committed int64  `json:"committed"`      // −1: no committed offset
+	Start     int64  `json:"start"`          // −1: unknown
+	End       int64  `json:"end"`            // −1: unknown
+	Lag       int64  `json:"lag"`            // −1: unknown
+	Kept      int64  `json:"kept,omitempty"` // the part of a share group's lag that has failed
 	Member    string `json:"member,omitempty"`
 	Error     string `json:"error,omitempty"`
 	failed    bool   // the lag is unknown because of an error that fails the command

@@ -1,7 +1,6 @@
 package cli
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -12,6 +11,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/iggykafka/gateway/internal/groups/groupview"
 )
 
 // findShareGroup returns a share group (KIP-932), or nil for any other group.
@@ -58,7 +59,7 @@ func describeShareGroup(ctx context.Context, admin adminClient, name string) (*g
 			if o, ok := offsets[topic.Topic][p]; o.Err != nil {
 				row.setError(o.Err)
 			} else if ok {
-				row.Committed, row.Lag = o.StartOffset, o.Lag
+				row.Committed, row.Lag, row.Kept = o.StartOffset, o.Lag, o.kept
 			}
 			details.Offsets = append(details.Offsets, row)
 		}
@@ -66,9 +67,34 @@ func describeShareGroup(ctx context.Context, admin adminClient, name string) (*g
 	return details, nil
 }
 
-func shareOffsets(ctx context.Context, admin adminClient, group string) (kadm.ShareOffsets, error) {
-	described, err := admin.DescribeShareGroupOffsets(ctx, group)
-	return described[group].Offsets, cmp.Or(err, described[group].Err)
+// shareOffset is a share group's position in a partition. Only a gateway reports kept records.
+type shareOffset struct {
+	kadm.ShareOffset
+	kept int64
+}
+
+// shareOffsets returns a share group's positions by topic and partition. It bypasses kadm, which drops tagged fields.
+func shareOffsets(ctx context.Context, admin adminClient, group string) (map[string]map[int32]shareOffset, error) {
+	req := kmsg.NewPtrDescribeShareGroupOffsetsRequest()
+	req.Groups = []kmsg.DescribeShareGroupOffsetsRequestGroup{{GroupID: group}}
+	resp, err := req.RequestWith(ctx, admin.kgoClient)
+	if err != nil {
+		return nil, err
+	}
+	offsets := map[string]map[int32]shareOffset{}
+	for _, g := range resp.Groups {
+		if err := kerr.ErrorForCode(g.ErrorCode); err != nil {
+			return nil, err
+		}
+		for _, t := range g.Topics {
+			offsets[t.Topic] = map[int32]shareOffset{}
+			for _, p := range t.Partitions {
+				o := kadm.ShareOffset{Topic: t.Topic, Partition: p.Partition, StartOffset: p.StartOffset, Lag: p.Lag, Err: kerr.ErrorForCode(p.ErrorCode)}
+				offsets[t.Topic][p.Partition] = shareOffset{o, groupview.KeptIn(&p)}
+			}
+		}
+	}
+	return offsets, nil
 }
 
 // storedOffsets are the offsets under one group ID. With the memory coordinator, a consumer group can take

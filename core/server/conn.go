@@ -55,6 +55,7 @@ type conn struct {
 
 	state      atomic.Int32
 	idleSince  atomic.Int64 // nanoseconds since opened
+	busyUntil  atomic.Int64 // nanoseconds since opened; see ExpectSilence
 	mutedUntil atomic.Int64 // nanoseconds since opened
 	opened     time.Time
 	begun      bool              // the first request has arrived and the client is authenticated
@@ -396,7 +397,7 @@ func (c *conn) await() error {
 		} else if c.state.Load() > idle {
 			c.socket.readBy = time.Now().Add(c.s.cfg.IdleTimeout)
 		} else {
-			c.socket.readBy = c.opened.Add(time.Duration(c.idleSince.Load()) + c.s.cfg.IdleTimeout)
+			c.socket.readBy = c.opened.Add(c.idleLimit())
 			c.excuseSilence()
 		}
 		err := c.in.Await()
@@ -406,10 +407,20 @@ func (c *conn) await() error {
 			return err
 		case c.awaitsLogin() && c.firstRequestDue():
 			return errFirstRequestTimeout
-		case c.state.Load() == idle && c.age()-time.Duration(c.idleSince.Load()) >= c.s.cfg.IdleTimeout:
+		case c.state.Load() == idle && c.age() >= c.idleLimit():
 			return errIdleTimeout
 		}
 	}
+}
+
+// idleLimit returns the age at which the connection is closed if it stays idle.
+func (c *conn) idleLimit() time.Duration {
+	return time.Duration(max(c.idleSince.Load(), c.busyUntil.Load())) + c.s.cfg.IdleTimeout
+}
+
+// ExpectSilence implements requests.IdleTimer. The requests that call it never overlap.
+func (c *conn) ExpectSilence(d time.Duration) {
+	c.busyUntil.Store(max(c.busyUntil.Load(), int64(c.age()+d)))
 }
 
 // readWithin sets the read deadline for a request of size bytes, whose first byte

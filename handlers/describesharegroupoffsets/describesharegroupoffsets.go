@@ -12,6 +12,7 @@ import (
 
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/handler"
+	"github.com/iggykafka/gateway/internal/groups/groupview"
 	"github.com/iggykafka/gateway/internal/groups/share"
 	"github.com/iggykafka/gateway/internal/groups/share/shareapi"
 	"github.com/iggykafka/gateway/internal/util/lists"
@@ -117,6 +118,7 @@ func (d describer) describeTopic(ctx context.Context, group string, t topicReque
 		p := kmsg.DescribeShareGroupOffsetsResponseGroupTopicPartition{
 			Partition: ids[i].Index, StartOffset: position.Start, LeaderEpoch: position.LeaderEpoch, Lag: position.Lag,
 		}
+		groupview.SetKept(&p, position.Kept)
 		if !errors.Is(position.Err, backend.ErrUnknownTopic) { // as in Kafka, an unknown topic has no offsets and no error
 			p.ErrorCode, p.ErrorMessage = shareapi.OffsetsCode(position.Err)
 		}

@@ -12,9 +12,11 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/iggykafka/gateway/app/gatewaytest"
 	"github.com/iggykafka/gateway/clienttest"
+	"github.com/iggykafka/gateway/internal/groups/groupview"
 	"github.com/iggykafka/gateway/internal/test/pagetest"
 )
 
@@ -64,8 +66,8 @@ func (q Queue) Send(t *testing.T, jobs ...string) {
 	}
 }
 
-// Check runs a worker until the queue is empty, and stops it. The worker must finish each good job once,
-// try a bad job as often as the group allows, and leave the group.
+// Check runs a worker until only the bad job is left, and stops it. The worker must finish each good job once,
+// try a bad job until the group keeps it for later, and leave the group.
 func (q Queue) Check(t *testing.T, command ...string) {
 	const deliveryLimit = 5
 	q.Send(t, "10", "not a number", "20")
@@ -78,23 +80,25 @@ func (q Queue) Check(t *testing.T, command ...string) {
 		_ = worker.Wait() // only a test that failed early has yet to wait
 		t.Log(stderr.String())
 	})
-	clienttest.Await(t, "the worker empties the queue", func() bool { return q.lag(t) == 0 })
+	clienttest.Await(t, "only the bad job is left", func() bool { return q.keepsOnlyOne(t) })
 	require.NoError(t, worker.Process.Signal(syscall.SIGTERM))
 	_ = worker.Wait() // Java's exit status reports the signal even after an orderly shutdown
 
 	require.ElementsMatch(t, []string{"finished 10", "finished 20"}, strings.Split(strings.TrimSpace(stdout.String()), "\n"))
-	require.Equal(t, deliveryLimit, strings.Count(stderr.String(), "a job has failed"))
+	require.GreaterOrEqual(t, strings.Count(stderr.String(), "a job has failed"), deliveryLimit, "the job is kept, so a slow run may see a retry")
 	require.NotContains(t, stderr.String(), "a job may run again")
 	described, err := q.admin.DescribeShareGroups(t.Context(), group)
 	require.NoError(t, err)
 	require.Empty(t, described[group].Members)
 }
 
-func (q Queue) lag(t *testing.T) int64 {
-	described, err := q.admin.DescribeShareGroupOffsets(t.Context(), group)
+// keepsOnlyOne reports whether the group's whole lag is one kept job.
+func (q Queue) keepsOnlyOne(t *testing.T) bool {
+	req := kmsg.DescribeShareGroupOffsetsRequest{Groups: []kmsg.DescribeShareGroupOffsetsRequestGroup{{GroupID: group}}}
+	resp, err := req.RequestWith(t.Context(), q.client)
 	require.NoError(t, err)
-	offset, found := described[group].Offsets[topic][0]
-	require.True(t, found)
-	require.NoError(t, offset.Err)
-	return offset.Lag
+	require.Len(t, resp.Groups[0].Topics, 1)
+	offset := &resp.Groups[0].Topics[0].Partitions[0]
+	require.Zero(t, offset.ErrorCode)
+	return offset.Lag == 1 && groupview.KeptIn(offset) == 1
 }

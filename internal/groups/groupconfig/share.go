@@ -10,13 +10,14 @@ import (
 
 // The configs of share groups, besides [ShareTimeouts]. By default, Kafka allows locks of 15 to 60 seconds, and its operator
 // can widen that range. The gateway has no such setting, and librdkafka cannot renew a lock, so a lock may last up to an hour.
+// The defaults differ from Kafka's where those would skip, drop or repeat jobs.
 var (
-	ShareLockDuration       = millis("share.record.lock.duration.ms", "Time for which a member holds an acquired record.", 30_000, limits{1000, 1000, 3_600_000})
-	ShareDeliveryLimit      = number("share.delivery.count.limit", "Maximum number of deliveries of a record.", 5, limits{2, 2, 10})
+	ShareLockDuration       = millis("share.record.lock.duration.ms", "Time for which a member holds an acquired record.", 300_000, limits{1000, 1000, 3_600_000})
+	ShareDeliveryLimit      = number("share.delivery.count.limit", "Maximum number of deliveries of a record. Unless it is set, a record that is released at the limit is retried later.", 5, limits{2, 2, 10})
 	ShareMaxLocks           = number("share.partition.max.record.locks", "Maximum number of records in flight in one partition.", 2000, limits{100, 100, 4000})
 	ShareRenewEnabled       = boolean("share.renew.acknowledge.enable", "Whether members may renew their locks.", true)
-	ShareIsolationLevel     = choice("share.isolation.level", "Whether records of open and aborted transactions are delivered.", ReadUncommitted, ReadCommitted)
-	ShareAutoOffsetReset    = newKey(autoOffsetReset, "Where the group starts in a partition: earliest, latest or by_duration:PnDTnHnMn.nS.", String, "latest", parseReset)
+	ShareIsolationLevel     = choice("share.isolation.level", "Whether records of open and aborted transactions are delivered.", ReadCommitted, ReadUncommitted)
+	ShareAutoOffsetReset    = newKey(autoOffsetReset, "Where the group starts in a partition: earliest, latest or by_duration:PnDTnHnMn.nS. Unless it is set, the group starts at the end of a partition in which another group has made progress.", String, "earliest", parseReset)
 	ShareAssignmentInterval = assignmentInterval("share")
 
 	DeadLetterTopic      = newKey(deadLetterTopic, "Topic for records that are rejected or reach the delivery limit; empty for none.", String, "", parseDeadLetterTopic)

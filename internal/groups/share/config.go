@@ -15,6 +15,8 @@ type Config struct {
 	// records of the last Lookback, or at the log end offset if that is 0.
 	Earliest bool
 	Lookback time.Duration
+	// UnlessRead makes Earliest apply only to a partition in which no other group has made progress.
+	UnlessRead bool
 	// DeadLetterTopic receives the records that fail, with key and value if CopyRecords is set.
 	DeadLetterTopic string
 	CopyRecords     bool
@@ -27,6 +29,7 @@ func ConfigOf(v groupconfig.Values) Config {
 		Config: window.Config{
 			LockDuration:  groupconfig.ShareLockDuration.In(v),
 			DeliveryLimit: int16(groupconfig.ShareDeliveryLimit.In(v)), // #nosec G115 -- at most 10
+			Keep:          !groupconfig.ShareDeliveryLimit.IsSet(v),
 			MaxLocks:      int64(groupconfig.ShareMaxLocks.In(v)),
 			Renew:         groupconfig.ShareRenewEnabled.In(v),
 			DeadLetter:    deadLetters != "",
@@ -34,6 +37,7 @@ func ConfigOf(v groupconfig.Values) Config {
 		ReadCommitted:   groupconfig.ShareIsolationLevel.In(v) == groupconfig.ReadCommitted,
 		Earliest:        reset.Earliest,
 		Lookback:        reset.Duration,
+		UnlessRead:      !groupconfig.ShareAutoOffsetReset.IsSet(v),
 		DeadLetterTopic: deadLetters,
 		CopyRecords:     groupconfig.DeadLetterCopyRecord.In(v),
 	}

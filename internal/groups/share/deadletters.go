@@ -17,6 +17,8 @@ import (
 const (
 	// originalTimeout is how long a dead letter waits for a record that cannot be read.
 	originalTimeout = 30 * time.Second
+	// refusalPause is the time between attempts while the setup of a dead-letter topic is wrong.
+	refusalPause = 2 * time.Second
 	// maxLetterWrites limits the concurrent writes of dead letters, to bound their memory. A write that takes longer
 	// than slowLetterWrite gives its permit back, so that it cannot hold up the other partitions.
 	maxLetterWrites, slowLetterWrite = 16, 250 * time.Millisecond
@@ -28,6 +30,7 @@ const (
 type deadLetters struct {
 	writer      letterWriter
 	config      func(group string) Config
+	partitions  *registry
 	saver       *saver
 	leadership  *leadership
 	losses      *losses
@@ -43,9 +46,10 @@ type deadLetters struct {
 	active map[*partition]bool
 }
 
-func newDeadLetters(d Deps, saver *saver, leadership *leadership, losses *losses, workers *tasks.Group) *deadLetters {
+func newDeadLetters(d Deps, partitions *registry, saver *saver, leadership *leadership, losses *losses, workers *tasks.Group) *deadLetters {
 	return &deadLetters{
-		writer: letterWriter{d.Store, d.Filters, losses, d.Log}, config: d.Config, saver: saver, leadership: leadership, losses: losses, log: d.Log,
+		writer: letterWriter{d.Store, d.Filters, losses, d.Log}, config: d.Config, log: d.Log,
+		partitions: partitions, saver: saver, leadership: leadership, losses: losses,
 		readTimeout: originalTimeout,
 		refusals:    rate.Sometimes{Interval: time.Minute}, failures: rate.Sometimes{Interval: time.Minute},
 		permits: make(chan struct{}, maxLetterWrites), workers: workers, active: map[*partition]bool{},
@@ -59,9 +63,9 @@ func lettersOf(p *partition) (letters []window.DeadLetter) {
 	return letters
 }
 
-// notice starts the work for a partition if it has dead letters.
+// notice starts the work for a partition if it has dead letters, unless it has been deleted.
 func (d *deadLetters) notice(p *partition) {
-	if len(lettersOf(p)) == 0 {
+	if len(lettersOf(p)) == 0 || d.partitions.get(p.key) != p {
 		return
 	}
 	d.mu.Lock()
@@ -76,11 +80,11 @@ func (d *deadLetters) work(ctx context.Context, p *partition) {
 	d.permits <- struct{}{}
 	release := sync.OnceFunc(func() { <-d.permits })
 	slow := time.AfterFunc(slowLetterWrite, release)
-	progressed := ctx.Err() == nil && d.move(ctx, p)
+	pause := d.move(ctx, p)
 	slow.Stop()
 	release()
-	if !progressed {
-		_ = backoff.Sleep(ctx, retryPause)
+	if pause > 0 {
+		_ = backoff.Sleep(ctx, pause)
 	}
 	d.mu.Lock()
 	delete(d.active, p)
@@ -88,25 +92,28 @@ func (d *deadLetters) work(ctx context.Context, p *partition) {
 	d.notice(p)
 }
 
-// move writes some of a partition's dead letters, and reports whether it finished any.
-func (d *deadLetters) move(ctx context.Context, p *partition) bool {
+// move writes some of a partition's dead letters, and returns how long to wait before the next attempt.
+func (d *deadLetters) move(ctx context.Context, p *partition) (pause time.Duration) {
 	letters := lettersOf(p)
 	if len(letters) == 0 {
-		return true
+		return 0
 	}
-	if !d.leadership.serves(p.Partition) {
-		return false
+	if ctx.Err() != nil || !d.leadership.serves(p.Partition) {
+		return retryPause
 	}
 	cfg := d.config(p.group)
+	if !cfg.DeadLetter {
+		d.cancel(p, cfg.Config)
+		return 0
+	}
 	overdue := !p.lettersFailing.IsZero() && time.Since(p.lettersFailing) >= d.readTimeout
 	last, err := d.writer.write(ctx, p.key, cfg, letters, overdue)
 	fields := []zap.Field{zap.String("group", p.group), zap.String("dead_letter_topic", cfg.DeadLetterTopic), zap.Error(err)}
-	refused := errors.Is(err, errRefused)
 	switch {
-	case refused:
-		// As in Kafka, a wrong configuration does not stop the group. The records stay in their topic.
-		d.refusals.Do(func() { d.log.Warn("failed records of a share group are archived without a dead letter", fields...) })
-		last = letters[len(letters)-1].Last
+	case errors.Is(err, errRefused):
+		d.refusals.Do(func() { d.log.Warn("failed records of a share group wait for their dead-letter topic", fields...) })
+		d.change(p, func(w *window.Window) bool { return w.RetryExhausted(cfg.Config, time.Now()) })
+		return refusalPause
 	case err != nil:
 		if ctx.Err() == nil {
 			d.failures.Do(func() { d.log.Warn("cannot write to a dead-letter topic; retrying", fields...) })
@@ -114,24 +121,46 @@ func (d *deadLetters) move(ctx context.Context, p *partition) bool {
 		if p.lettersFailing.IsZero() {
 			p.lettersFailing = time.Now()
 		}
-		return false
+		return retryPause
 	}
 	p.lettersFailing = time.Time{}
-	p.change(func(w *window.Window) bool {
+	d.change(p, func(w *window.Window) bool {
 		for _, l := range letters {
 			finished := window.Range{First: l.First, Last: min(l.Last, last)}
 			w.DeadLettered(finished)
-			switch {
-			case refused && l.Rejected:
-				d.losses.dropRejected(p.key, finished)
-			case refused:
-				d.losses.drop(p.key, finished)
-			case !l.Rejected:
+			if !l.Rejected {
 				d.losses.deadLetter(finished)
 			}
 		}
-		d.saver.save(p.key)
 		return true
 	})
-	return true
+	return 0
+}
+
+// cancel settles the dead letters of a group that no longer has a dead-letter topic.
+func (d *deadLetters) cancel(p *partition, cfg window.Config) {
+	p.lettersFailing = time.Time{}
+	d.change(p, func(w *window.Window) bool {
+		w.RetryExhausted(cfg, time.Now())
+		for _, l := range w.DeadLetters() {
+			kind := lostRecords
+			if l.Rejected {
+				kind = lostRejections
+			}
+			w.DeadLettered(l.Range)
+			d.losses.drop(p.key, kind, l.Range)
+		}
+		return true
+	})
+}
+
+// change runs a transition, and stores its result if it reports a change.
+func (d *deadLetters) change(p *partition, transition func(*window.Window) bool) {
+	p.change(func(w *window.Window) bool {
+		changed := transition(w)
+		if changed {
+			d.saver.save(p.key)
+		}
+		return changed
+	})
 }

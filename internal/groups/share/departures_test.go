@@ -142,7 +142,7 @@ func TestShutdownUsesUpNoDelivery(t *testing.T) {
 		require.Equal(t, "[]", <-waiting)
 		synctest.Wait()
 		require.Equal(t, "[]", <-idle.poll(time.Hour))
-		time.Sleep(time.Minute) // a slow shutdown outlasts the lock
+		time.Sleep(time.Hour) // a slow shutdown outlasts the lock
 		f.restart()
 		f.acquires("[{{0 0} 2}]")
 	})

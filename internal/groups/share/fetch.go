@@ -9,6 +9,7 @@ import (
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/internal/groups/share/window"
+	"github.com/iggykafka/gateway/internal/requests"
 	"github.com/iggykafka/gateway/internal/storage"
 	"github.com/iggykafka/gateway/internal/util/iolock"
 )
@@ -48,10 +49,15 @@ func (f Fetched) served() bool { return len(f.Acquired) > 0 }
 // LockDuration returns how long a group's records stay locked.
 func (s *Service) LockDuration(group string) time.Duration { return s.config(group).LockDuration }
 
+// ExpectWork keeps a request's connection from going idle while its member may work under a lock that begins now.
+func (s *Service) ExpectWork(ctx context.Context, m Member) {
+	requests.ExpectSilence(ctx, s.LockDuration(m.Group))
+}
+
 // Fetch acquires records for a member, and waits if there are none. It returns a result for each
 // partition, in the order in which it has tried them. An error closes the connection, and leaves nothing acquired.
 func (s *Service) Fetch(ctx context.Context, call handler.Call, req FetchRequest) ([]Fetched, error) {
-	turn := s.Sessions.turn(req.Member)
+	turn, conn := s.Sessions.turn(req.Member), s.Sessions.connectionOf(req.Member)
 	f := fetch{
 		service: s, req: req, cfg: s.config(req.Group), memory: call.ElasticMemory(), drain: call.Drain,
 		departures: s.departures.Load(), firstAlone: turn.overtaken,
@@ -59,13 +65,18 @@ func (s *Service) Fetch(ctx context.Context, call handler.Call, req FetchRequest
 	}
 	f.partitions = s.open(ctx, req.Group, f.cfg, req.Partitions, f.results)
 	if err := errors.Join(f.run(ctx, call), ctx.Err()); err != nil {
-		for _, r := range f.results {
-			s.undo(req.Member, r.Partition, r.Acquired)
-		}
+		f.undo()
 		return nil, err
+	}
+	if s.Sessions.hasLeft(req.Member, conn) { // it has reconnected while the fetch waited, and will not read the response
+		f.undo()
+		return f.results, nil
 	}
 	f.passTurn()
 	f.trim(ctx)
+	if slices.ContainsFunc(f.results, Fetched.served) {
+		s.ExpectWork(ctx, req.Member)
+	}
 	return f.results, nil
 }
 
@@ -100,6 +111,15 @@ type fetch struct {
 	// outdated is set once the fetch meets records that only a later fetch may acquire (see window/departure.go). It
 	// then stops waiting, so that its member can send that later fetch.
 	outdated bool
+}
+
+// undo releases the records that the fetch has acquired, and removes them from its results.
+func (f *fetch) undo() {
+	for i := range f.results {
+		r := &f.results[i]
+		f.service.undo(f.req.Member, r.Partition, r.Acquired)
+		r.Records, r.Acquired = nil, nil
+	}
 }
 
 // passTurn tells the session where its next fetch begins; see turn.go.

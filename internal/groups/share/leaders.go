@@ -30,16 +30,16 @@ type positionsRequest struct {
 
 // remotePosition is a Position on its way between gateways.
 type remotePosition struct {
-	Start, Lag  int64
-	LeaderEpoch int32
-	Err         *peer.Error
+	Start, Lag, Kept int64
+	LeaderEpoch      int32
+	Err              *peer.Error
 }
 
 // serve lets other gateways reach the share partitions that this one leads.
 func serve(node *peer.Node, l *local) {
 	positionsCall.Handle(node, func(ctx context.Context, r positionsRequest) (found []remotePosition, _ error) {
 		for _, p := range l.positions(ctx, r.Group, r.Partitions) {
-			found = append(found, remotePosition{p.Start, p.Lag, p.LeaderEpoch, peer.NewError(p.Err)})
+			found = append(found, remotePosition{p.Start, p.Lag, p.Kept, p.LeaderEpoch, peer.NewError(p.Err)})
 		}
 		return found, nil
 	})
@@ -56,7 +56,7 @@ func (l leaders) positions(ctx context.Context, group string, ids []backend.Part
 			remote, err := scaleout.Send(ctx, l.Router, node, positionsCall, positionsRequest{group, led})
 			positions := slices.Repeat([]Position{NoPosition(scaleout.ReadOnly(err))}, len(led))
 			for i, p := range remote {
-				positions[i] = Position{p.Start, p.Lag, p.LeaderEpoch, p.Err.Err()}
+				positions[i] = Position{p.Start, p.Lag, p.Kept, p.LeaderEpoch, p.Err.Err()}
 			}
 			return positions
 		},

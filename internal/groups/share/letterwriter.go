@@ -30,7 +30,7 @@ const (
 	maxOriginalBytes = 32 << 20
 )
 
-// errRefused means that no retry can write the dead letters.
+// errRefused means that the dead letters cannot be written until an operator changes the setup.
 var errRefused = errors.New("dead-lettering refused")
 
 // letterWriter builds dead letters and appends them.

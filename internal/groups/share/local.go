@@ -44,9 +44,9 @@ func (l *local) positions(ctx context.Context, group string, ids []backend.Parti
 
 func (l *local) position(ctx context.Context, p *partition) Position {
 	visible, err := l.follow(ctx, p, Config{})
-	position := NoPosition(err)
+	position, cfg := NoPosition(err), l.config(p.group).Config
 	p.with(func(w *window.Window) {
-		position.Start, position.LeaderEpoch = w.Start(), p.leaderEpoch
+		position.Start, position.Kept, position.LeaderEpoch = w.Start(), w.Kept(cfg), p.leaderEpoch
 		if err == nil {
 			position.Lag = w.Lag(visible.End)
 		}
@@ -68,16 +68,31 @@ func (l *local) reset(ctx context.Context, r resetRequest) error {
 	if growth > 0 && !l.saver.fits(growth) {
 		return ErrStateLimit
 	}
+	starts := l.withinLogs(ctx, r.Starts)
 	var commit *Commit
 	if err := l.leadership.whileServing(ids, func() {
 		for _, k := range keys {
-			l.restart(k, r.TopicSize, r.Starts[k.Partition])
+			l.restart(k, r.TopicSize, starts[k.Partition])
 		}
 		commit = l.saver.save(keys...)
 	}); err != nil {
 		return err
 	}
 	return commit.Wait(ctx)
+}
+
+// withinLogs raises the start offsets that lie before their log's, so that the records between them do not count as dropped.
+func (l *local) withinLogs(ctx context.Context, starts map[backend.Partition]int64) map[backend.Partition]int64 {
+	starts = maps.Clone(starts)
+	for id, start := range starts {
+		if start < 0 {
+			continue
+		}
+		if bounds, err := l.log.Bounds(ctx, id); err == nil {
+			starts[id] = max(start, bounds.Start)
+		}
+	}
+	return starts
 }
 
 // restart gives a share partition an empty window at start, or removes the share partition if start is negative.

@@ -26,14 +26,17 @@ const (
 	lossLookupTimeout = time.Second
 )
 
-// lossKind is the log message for one way of losing data.
+// lossKind is the log message for one way of losing data, or for records that may be lost if nobody acts.
 type lossKind string
 
 const (
-	lostRecords    lossKind = "a share group has dropped records that reached share.delivery.count.limit, and no dead-letter topic has them"
-	lostRejections lossKind = "a share group has dropped records that a member rejected, because its dead-letter topic cannot take them"
-	lostCopies     lossKind = "dead letters lack the key, value and headers of their records, which are too large; check max.message.bytes of the dead-letter topic"
-	lostHeaders    lossKind = "dead letters lack the headers of their records, which are too large; check max.message.bytes of the dead-letter topic"
+	lostRecords     lossKind = "a share group has dropped records that reached share.delivery.count.limit, and no dead-letter topic has them"
+	lostRejections  lossKind = "a share group has dropped records that a member rejected, because its dead-letter topic was unset before it took them"
+	lostToCrowding  lossKind = "a share group has dropped records that keep failing while others succeed, because kept records take half of share.partition.max.record.locks"
+	lostToRetention lossKind = "a share group has dropped records that retention or DeleteRecords removed before the group had finished them"
+	keptRecords     lossKind = "a share group keeps records that have failed at every delivery, and will offer them again after a pause"
+	lostCopies      lossKind = "dead letters lack the key, value and headers of their records, which are too large; check max.message.bytes of the dead-letter topic"
+	lostHeaders     lossKind = "dead letters lack the headers of their records, which are too large; check max.message.bytes of the dead-letter topic"
 )
 
 // loss is one line of the log.
@@ -64,25 +67,33 @@ func newLosses(topics backend.Topics, log *zap.Logger) *losses {
 	l := &losses{topics: topics, log: log, wake: make(chan struct{}, 1)}
 	atLimit := l.metrics.Counters("share_delivery_limit_records_total",
 		"Records that reached a share group's delivery limit. The outcome is dead_letter if a dead-letter topic took them, and dropped otherwise. "+
-			"A rejected record also counts as dropped if its group names a dead-letter topic that cannot take it.", "outcome")
+			"A record that is kept for a later delivery does not count. One that is deleted before its group has finished it counts as dropped.", "outcome")
 	// Both series exist from the start, or Prometheus would not see the first increase.
 	l.dropped = atLimit.WithLabelValues("dropped")
 	l.deadLettered = atLimit.WithLabelValues("dead_letter")
 	return l
 }
 
-// drop reports records that have reached the delivery limit, and get no dead letter.
-func (l *losses) drop(k key, ranges ...window.Range) {
+// drop reports records that a group has given up without a dead letter.
+func (l *losses) drop(k key, kind lossKind, ranges ...window.Range) {
 	for _, r := range ranges {
 		l.dropped.Add(float64(r.Len()))
-		l.add(k, lostRecords, r)
+		l.add(k, kind, r)
 	}
 }
 
-// dropRejected reports records that a member has rejected, and whose dead letters were refused.
-func (l *losses) dropRejected(k key, r window.Range) {
-	l.dropped.Add(float64(r.Len()))
-	l.add(k, lostRejections, r)
+// report reports records that have reached the delivery limit, and get no dead letter.
+func (l *losses) report(k key, failures []window.Failure) {
+	for _, f := range failures {
+		switch f.Fate {
+		case window.Kept:
+			l.add(k, keptRecords, f.Range)
+		case window.Exhausted:
+			l.drop(k, lostRecords, f.Range)
+		case window.CrowdedOut:
+			l.drop(k, lostToCrowding, f.Range)
+		}
+	}
 }
 
 // deadLetter counts records that have reached the delivery limit, and whose dead letters are stored.
@@ -162,7 +173,7 @@ func (l *losses) write(ctx context.Context, n int) {
 			zap.String("offsets", line.offsets()), zap.Int64("records", line.records))
 	}
 	if omitted > 0 {
-		l.log.Warn("too many share partitions have dropped records or incomplete dead letters to log them all", zap.Int64("records", omitted))
+		l.log.Warn("too many share partitions have dropped records, kept records or incomplete dead letters to log them all", zap.Int64("records", omitted))
 	}
 }
 

@@ -40,7 +40,7 @@ func lossLines(logs *observer.ObservedLogs, kind lossKind) (lines []string) {
 func TestRecordsAtTheDeliveryLimitLeaveATrace(t *testing.T) {
 	ways := map[string]func(*fixture, Fetched){
 		"release": func(f *fixture, _ Fetched) { require.NoError(f.t, f.ack(0, 1, window.Release)) },
-		"expiry":  func(*fixture, Fetched) { time.Sleep(time.Minute) },
+		"expiry":  func(f *fixture, _ Fetched) { time.Sleep(f.LockDuration(member.Group) + time.Second) },
 		"close":   func(f *fixture, _ Fetched) { f.Sessions.Close(member) },
 		"filter": func(f *fixture, fetched Fetched) {
 			_, delivery := BeginDelivery(f.t.Context())
@@ -48,7 +48,7 @@ func TestRecordsAtTheDeliveryLimitLeaveATrace(t *testing.T) {
 			f.Finish(delivery, nil)
 		},
 	}
-	for deadLetterTopic, dropped := range map[string]float64{"": 2, "dlq.missing": 2, "dlq.jobs": 0} {
+	for deadLetterTopic, dropped := range map[string]float64{"": 2, "dlq.jobs": 0} {
 		for way, useUpDelivery := range ways {
 			t.Run(way+" "+deadLetterTopic, func(t *testing.T) {
 				synctest.Test(t, func(t *testing.T) {
@@ -76,28 +76,29 @@ func TestRecordsAtTheDeliveryLimitLeaveATrace(t *testing.T) {
 	}
 }
 
-func TestRejectedRecordsAreDroppedOnlyIfTheirDeadLettersFail(t *testing.T) {
-	for deadLetterTopic, dropped := range map[string]float64{"": 0, "dlq.jobs": 0, "dlq.missing": 2, "dlq.disabled": 2, "unprefixed": 2} {
+func TestRejectedRecordsWaitForTheirDeadLetters(t *testing.T) {
+	for deadLetterTopic, kept := range map[string]float64{"": 0, "dlq.jobs": 0, "dlq.missing": 2, "dlq.disabled": 2, "unprefixed": 2} {
 		t.Run(deadLetterTopic, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				f := newFixture(t, groupconfig.Values{"errors.deadletterqueue.topic.name": deadLetterTopic})
 				f.createTopic("dlq.jobs", map[string]string{deadLetterEnable: "true"})
 				f.createTopic("unprefixed", map[string]string{deadLetterEnable: "true"})
 				f.createTopic("dlq.disabled", nil)
-				logs := f.observeLog()
 				f.produce("a", "b")
 				f.acquires("[{{0 1} 1}]")
 				require.NoError(t, f.ack(0, 1, window.Reject))
-				time.Sleep(time.Second)
+				require.Empty(t, f.fetch(time.Minute).Acquired)
+				require.Equal(t, kept, f.keptRecords())
 
-				require.Equal(t, dropped, testutil.ToFloat64(f.losses.dropped))
-				require.Zero(t, testutil.ToFloat64(f.losses.deadLettered))
-				if dropped > 0 {
-					require.Equal(t, []string{"g jobs/0 0-1 (2)"}, lossLines(logs, lostRejections))
-					require.Empty(t, lossLines(logs, lostRecords))
-				} else {
-					require.Empty(t, logs.All())
+				letters := f.createTopic("dlq.missing", map[string]string{deadLetterEnable: "true"})
+				time.Sleep(2 * refusalPause)
+				if deadLetterTopic == "dlq.missing" {
+					bounds, err := f.store.Bounds(t.Context(), letters)
+					require.NoError(t, err)
+					require.EqualValues(t, 2, bounds.End)
+					require.Zero(t, f.keptRecords())
 				}
+				require.Zero(t, testutil.ToFloat64(f.losses.dropped))
 			})
 		})
 	}
@@ -108,7 +109,7 @@ func TestLossesAreLoggedAtALimitedRate(t *testing.T) {
 		f := newFixture(t, nil)
 		logs := f.observeLog()
 		drop := func(group string, offset int64) {
-			f.losses.drop(key{group, f.jobs}, window.Range{First: offset, Last: offset})
+			f.losses.drop(key{group, f.jobs}, lostRecords, window.Range{First: offset, Last: offset})
 			synctest.Wait()
 		}
 		for i := range int64(100) {

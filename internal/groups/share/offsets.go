@@ -37,7 +37,9 @@ type resetRequest struct {
 // Position is how far a group has come in a partition. Start and Lag are -1 if it has not begun,
 // or if they are unknown because of Err.
 type Position struct {
-	Start, Lag  int64
+	Start, Lag int64
+	// Kept is the part of Lag that has failed; see window.Window.Kept.
+	Kept        int64
 	LeaderEpoch int32
 	Err         error
 }
@@ -84,7 +86,7 @@ func (s *Service) Offsets(ctx context.Context, group string) ([]coordinator.Shar
 		if position.Start < 0 && position.Err != nil {
 			return nil, position.Err
 		}
-		offsets[i].StartOffset, offsets[i].Lag = position.Start, position.Lag
+		offsets[i].StartOffset, offsets[i].Lag, offsets[i].Kept = position.Start, position.Lag, position.Kept
 	}
 	slices.SortFunc(offsets, func(a, b coordinator.ShareOffset) int {
 		return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))

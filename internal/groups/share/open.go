@@ -5,8 +5,10 @@ import (
 	"errors"
 
 	"github.com/google/uuid"
+	"go.uber.org/zap"
 
 	"github.com/iggykafka/gateway/core/backend"
+	"github.com/iggykafka/gateway/core/topicconfig"
 	"github.com/iggykafka/gateway/internal/groups/share/window"
 )
 
@@ -75,8 +77,20 @@ func (s *Service) create(ctx context.Context, k key, cfg Config, growth int, siz
 		}
 		sizes[k.Topic] = size
 	}
-	// A partition that was added while the group read the topic has only records that are new to it.
-	cfg.Earliest = cfg.Earliest || k.Index >= size
+	switch {
+	case k.Index >= size: // a partition that was added while the group read the topic has only records that are new to it
+		cfg.Earliest = true
+	case cfg.UnlessRead:
+		reader, err := s.earlierReader(ctx, k)
+		if err != nil {
+			return nil, err
+		}
+		if reader != "" {
+			cfg.Earliest = false
+			s.logger.Info("a share group starts at the end of a partition, because another group has made progress there; set share.auto.offset.reset to choose",
+				zap.String("group", k.group), zap.String("topic", topic.Name), zap.Int32("partition", k.Index), zap.String("other_group", reader))
+		}
+	}
 	epoch := s.log.leaderEpoch(k.Partition)
 	start, err := s.log.startOffset(ctx, k.Partition, cfg)
 	if err != nil {
@@ -106,9 +120,25 @@ func (s *Service) follow(ctx context.Context, p *partition, cfg Config) (backend
 	}
 	visible, err := s.log.visible(ctx, p.Partition, cfg)
 	if err == nil {
-		s.change(p, func(w *window.Window) bool { return w.Advance(visible.Start) })
+		s.advance(ctx, p, visible.Start)
 	}
 	return visible, err
+}
+
+// advance moves a share partition to its log's start offset, and reports the records that were still waiting.
+func (s *Service) advance(ctx context.Context, p *partition, logStart int64) {
+	var deleted []window.Range
+	s.change(p, func(w *window.Window) bool {
+		deleted = w.Advance(logStart)
+		return len(deleted) > 0
+	})
+	if len(deleted) == 0 {
+		return
+	}
+	// The group of a mirror is a copy, whose members work on the source. It may only be behind.
+	if topic, err := s.store.TopicByID(ctx, p.Topic); err != nil || topic.Overrides[topicconfig.MirrorSource] == "" {
+		s.losses.drop(p.key, lostToRetention, deleted...)
+	}
 }
 
 // isGone reports whether an error says that a partition does not exist.

@@ -6,16 +6,20 @@ import (
 	"sync"
 
 	"github.com/google/uuid"
+
+	"github.com/iggykafka/gateway/core/backend"
 )
 
 // registry holds the share partitions by group, topic and index. It has no empty maps.
 type registry struct {
 	mu     sync.RWMutex
 	groups map[string]map[uuid.UUID]map[int32]*partition
+	// readers has the same share partitions by partition and group.
+	readers map[backend.Partition]map[string]*partition
 }
 
 func newRegistry() *registry {
-	return &registry{groups: map[string]map[uuid.UUID]map[int32]*partition{}}
+	return &registry{groups: map[string]map[uuid.UUID]map[int32]*partition{}, readers: map[backend.Partition]map[string]*partition{}}
 }
 
 func (r *registry) get(k key) *partition {
@@ -37,6 +41,10 @@ func (r *registry) add(p *partition) *partition {
 	}
 	if topics[p.Topic][p.Index] == nil {
 		topics[p.Topic][p.Index] = p
+		if r.readers[p.Partition] == nil {
+			r.readers[p.Partition] = map[string]*partition{}
+		}
+		r.readers[p.Partition][p.group] = p
 	}
 	return topics[p.Topic][p.Index]
 }
@@ -61,6 +69,10 @@ func (r *registry) remove(k key) {
 	if len(r.groups[k.group]) == 0 {
 		delete(r.groups, k.group)
 	}
+	delete(r.readers[k.Partition], k.group)
+	if len(r.readers[k.Partition]) == 0 {
+		delete(r.readers, k.Partition)
+	}
 }
 
 func (r *registry) groupNames() []string {
@@ -76,6 +88,12 @@ func (r *registry) ofGroup(group string) (all []*partition) {
 		all = slices.AppendSeq(all, maps.Values(topic))
 	}
 	return all
+}
+
+func (r *registry) ofPartition(id backend.Partition) []*partition {
+	r.mu.RLock()
+	defer r.mu.RUnlock()
+	return slices.Collect(maps.Values(r.readers[id]))
 }
 
 func (r *registry) all() (all []*partition) {

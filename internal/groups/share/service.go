@@ -49,6 +49,7 @@ type Store interface {
 	backend.Topics
 	backend.Logs
 	backend.Entries
+	backend.Offsets
 }
 
 // Filter reports whether a record filter covers a topic.
@@ -101,9 +102,11 @@ func New(d Deps) *Service {
 	}
 	s.Sessions = newSessions(s.depart, s.interrupt)
 	s.saver = newSaver(d.Store, s.encode, d.Log)
-	s.letters = newDeadLetters(d, s.saver, s.leadership, s.losses, s.workers)
+	s.letters = newDeadLetters(d, s.partitions, s.saver, s.leadership, s.losses, s.workers)
 	s.handover = &handover{store: d.Store, leadership: s.leadership, partitions: s.partitions, saver: s.saver, letters: s.letters}
 	s.directory = &local{s}
+	s.losses.metrics.GaugeFunc("share_kept_records",
+		"Records that have failed in a share group, and wait for a later delivery or for their dead letter. They count in the group's lag.", nil, s.keptRecords)
 	if d.Roles != nil {
 		s.joinCluster(d.Roles, d.Peers)
 	}
@@ -214,7 +217,7 @@ func (s *Service) change(p *partition, transition func(*window.Window) bool) (co
 		if transition(w) {
 			commit = s.saver.save(p.key) // with the lock, so that it precedes a release
 		}
-		s.losses.drop(p.key, w.TakeDropped()...)
+		s.losses.report(p.key, w.TakeFailures())
 		return commit != nil
 	})
 	if changed {
@@ -238,6 +241,17 @@ func (s *Service) expireLocks() {
 			s.change(p, func(w *window.Window) bool { return w.Expire(cfg, now) })
 		}
 	}
+}
+
+// keptRecords sums window.Window.Kept over the share partitions of this gateway.
+func (s *Service) keptRecords() (records float64) {
+	for _, group := range s.partitions.groupNames() {
+		cfg := s.config(group).Config
+		for _, p := range s.partitions.ofGroup(group) {
+			p.with(func(w *window.Window) { records += float64(w.Kept(cfg)) })
+		}
+	}
+	return records
 }
 
 func (s *Service) dropDeletedTopics(ctx context.Context) {

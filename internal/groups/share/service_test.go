@@ -294,12 +294,14 @@ func TestDeadLetters(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			f := newFixture(t, groupconfig.Values{"errors.deadletterqueue.topic.name": "dlq.jobs", "errors.deadletterqueue.copy.record.enable": "true"}, test.filter)
+			logs := f.observeLog()
 			letters := f.createTopic("dlq.jobs", map[string]string{deadLetterEnable: test.enable, "max.message.bytes": "1000"})
 			require.NoError(t, f.store.Append(t.Context(), []backend.Append{{Partition: f.jobs, Batch: originals.Batch(t)}})[0].Err)
 			f.acquires("[{{0 2} 1}]")
 			require.NoError(t, f.ack(0, 2, window.Reject))
 			require.Eventually(t, func() bool {
-				return f.Positions(t.Context(), member.Group, f.jobs)[0].Start == 3
+				position := f.Positions(t.Context(), member.Group, f.jobs)[0]
+				return position.Start == 3 || test.want == nil && logs.Len() > 0 && position.Kept == 3
 			}, time.Minute, time.Millisecond)
 
 			data, _, err := f.store.Read(t.Context(), backend.Read{Partition: letters, MaxBytes: 1 << 20})

@@ -24,7 +24,8 @@ func TestShareRecordsDropped(t *testing.T) {
 			configure := kmsg.IncrementalAlterConfigsRequest{Resources: []kmsg.IncrementalAlterConfigsRequestResource{{
 				ResourceType: kmsg.ConfigResourceTypeGroupConfig, ResourceName: group,
 				Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{
-					{Name: "share.auto.offset.reset", Value: new("earliest")}, {Name: "errors.deadletterqueue.topic.name", Value: &deadLetterTopic},
+					{Name: "share.auto.offset.reset", Value: new("earliest")}, {Name: "share.delivery.count.limit", Value: new("5")},
+					{Name: "errors.deadletterqueue.topic.name", Value: &deadLetterTopic},
 				},
 			}}}
 			configured, err := configure.RequestWith(t.Context(), client)

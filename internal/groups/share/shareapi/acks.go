@@ -65,6 +65,9 @@ func Acknowledge[B AckBatch](ctx context.Context, a Acknowledger, p backend.Part
 		apply = a.Service.AcknowledgeLast
 	}
 	commit, err := apply(a.Member, p, acks)
+	if a.Renews && err == nil {
+		a.Service.ExpectWork(ctx, a.Member)
+	}
 	return Acknowledgement{commit, err}
 }
 

@@ -108,7 +108,7 @@ func (a *acquisition) takeAvailable(r Range) {
 		a.throttle(s.status)
 		if part := s.Intersect(r).head(a.quota); part.Len() > 0 {
 			lock := a.lock(part, s.deliveries)
-			lock.pause = s.pause
+			lock.pause, lock.silence = s.pause, s.silence
 			a.update(part, func(s *span) { s.status = lock })
 			i = a.find(part.Last)
 		}

@@ -26,17 +26,22 @@ type Departure struct {
 
 // Depart releases the locks of a member, and reports whether there were any. The deliveries count.
 func (w *Window) Depart(cfg Config, d Departure) bool {
-	return w.unlockIf(func(s *span) bool { return s.heldBy(d.Member) }, func(s *span) { w.handOn(cfg, d, s) })
+	return w.unlockIf(func(s *span) bool { return s.heldBy(d.Member) }, func(s *span) {
+		w.abandon(cfg, d.Now, s)
+		s.handOn(cfg, d)
+	})
 }
 
 // AcknowledgeLast is Acknowledge for the request that closes a session, whose releases belong to the departure.
 func (w *Window) AcknowledgeLast(cfg Config, d Departure, acks []Ack) error {
-	return w.acknowledge(cfg, d.Member, d.Now, acks, func(s *span) { w.handOn(cfg, d, s) })
+	return w.acknowledge(cfg, d.Member, d.Now, acks, func(s *span) {
+		w.release(cfg, d.Now, s)
+		s.handOn(cfg, d)
+	})
 }
 
-// handOn releases a span of a departing member, and keeps it from the fetches that began before the departure.
-func (w *Window) handOn(cfg Config, d Departure, s *span) {
-	w.release(cfg, s)
+// handOn keeps a span that a departing member has left from the fetches that began before the departure.
+func (s *span) handOn(cfg Config, d Departure) {
 	if s.state != available {
 		return
 	}

@@ -9,16 +9,22 @@ import (
 const withheldPause = time.Second
 
 // pause keeps an available span from some members for a while, so that they do not use up its deliveries.
-// At most one of its fields is set, and the zero value keeps the span from nobody. A pause is not stored.
+// The zero value keeps the span from nobody. A pause is not stored.
 type pause struct {
 	withheld withholding
 	departed departureHold
+	// retryAt is when a kept span is offered again.
+	retryAt time.Time
 }
 
-func (p *pause) excludes(c *Claim) bool { return p.withheld.excludes(c) || p.departed.excludes(c) }
+func (p *pause) excludes(c *Claim) bool {
+	// A group that sets a limit or a dead-letter topic wants to be rid of its kept records, so they need not wait.
+	resting := c.keepsWithoutLetters() && c.Now.Before(p.retryAt)
+	return resting || p.withheld.excludes(c) || p.departed.excludes(c)
+}
 
 func (p *pause) equal(other *pause) bool {
-	return p.departed == other.departed && p.withheld.until == other.withheld.until &&
+	return p.departed == other.departed && p.retryAt == other.retryAt && p.withheld.until == other.withheld.until &&
 		slices.Equal(p.withheld.members, other.withheld.members)
 }
 

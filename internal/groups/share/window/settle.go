@@ -36,9 +36,10 @@ var (
 )
 
 // Acknowledge applies all acknowledgements or none. They are ascending and disjoint. As in Kafka,
-// those below the start are ignored: retention may have overtaken the member.
+// those below the start are ignored. So are those of any other record that is done, because a member
+// whose lock had expired may have finished it; see silence.go.
 func (w *Window) Acknowledge(cfg Config, member string, now time.Time, acks []Ack) error {
-	return w.acknowledge(cfg, member, now, acks, func(s *span) { w.release(cfg, s) })
+	return w.acknowledge(cfg, member, now, acks, func(s *span) { w.release(cfg, now, s) })
 }
 
 func (w *Window) acknowledge(cfg Config, member string, now time.Time, acks []Ack, release func(*span)) error {
@@ -49,15 +50,21 @@ func (w *Window) acknowledge(cfg Config, member string, now time.Time, acks []Ac
 	}
 	for _, a := range acks {
 		w.update(a.Range, func(s *span) {
-			switch a.Type {
-			case Gap, Accept:
+			switch {
+			case s.state == done:
+			case a.Type == Gap:
 				s.status = status{state: done}
-			case Release:
-				release(s)
-			case Reject:
-				s.fail(cfg, rejected)
-			case Renew:
+			case a.Type == Accept:
+				s.status = status{state: done}
+				w.successes = min(w.successes+s.Len(), maxSuccesses)
+			case a.Type == Reject:
+				s.reject(cfg)
+			case a.Type == Renew:
 				s.until = now.Add(cfg.LockDuration)
+			case s.heldBy(member):
+				release(s)
+			default: // a late release: the expiry has released the record already
+				s.silence.deliveries = 0
 			}
 		})
 	}
@@ -77,10 +84,11 @@ func (w *Window) check(cfg Config, member string, a Ack) error {
 		return ErrRenewDisabled
 	}
 	for i := w.find(a.First); i < len(w.spans) && w.spans[i].First <= a.Last; i++ {
-		if w.spans[i].state != acquired {
+		switch s := &w.spans[i]; {
+		case s.state == done, a.Type != Renew && s.silence.awaits(member):
+		case s.state != acquired:
 			return ErrNotAcquired
-		}
-		if w.spans[i].member != member {
+		case s.member != member:
 			return ErrNotOwner
 		}
 	}
@@ -89,30 +97,64 @@ func (w *Window) check(cfg Config, member string, a Ack) error {
 
 func (s *status) heldBy(member string) bool { return s.state == acquired && s.member == member }
 
-// release makes a span available again, or fails it if it has reached the delivery limit.
-func (w *Window) release(cfg Config, s *span) {
-	if s.deliveries < cfg.DeliveryLimit {
-		s.status = status{deliveries: s.deliveries}
-		return
-	}
-	s.fail(cfg, exhausted)
-	if s.state == done {
-		w.dropped = append(w.dropped, s.Range)
+// release ends a delivery that its member has reported as failed.
+func (w *Window) release(cfg Config, now time.Time, s *span) {
+	s.silence.deliveries = 0
+	w.unlock(cfg, now, s)
+}
+
+// abandon ends a delivery that its member has not acknowledged.
+func (w *Window) abandon(cfg Config, now time.Time, s *span) {
+	s.silence.deliveries = min(s.silence.deliveries+1, cfg.DeliveryLimit)
+	w.unlock(cfg, now, s)
+}
+
+// unlock makes a span available again, unless it has reached the delivery limit.
+func (w *Window) unlock(cfg Config, now time.Time, s *span) {
+	switch {
+	case s.deliveries < cfg.DeliveryLimit:
+		s.status = status{deliveries: s.deliveries, silence: s.silence}
+	case cfg.DeadLetter:
+		s.rest(cfg, now, exhausted)
+	case s.deservesRetry(cfg):
+		w.keep(cfg, now, s)
+	default:
+		w.drop(s, Exhausted)
 	}
 }
 
-// TakeDropped returns the ranges that have reached the delivery limit since its last call, and that are done
-// without a dead letter.
-func (w *Window) TakeDropped() []Range {
-	dropped := w.dropped
-	w.dropped = nil
-	return dropped
+// Fate is what has become of records at the delivery limit that get no dead letter.
+type Fate uint8
+
+// The fates.
+const (
+	Kept       Fate = iota // they will be delivered again
+	Exhausted              // they are dropped
+	CrowdedOut             // they are dropped, because too many are kept
+)
+
+// Failure is a range that has reached the delivery limit, and gets no dead letter.
+type Failure struct {
+	Range
+	Fate Fate
 }
 
-// fail gives up a span's records. They await the dead-letter topic if the group has one, and are done otherwise.
-func (s *span) fail(cfg Config, why state) {
+// TakeFailures returns the failures since its last call.
+func (w *Window) TakeFailures() []Failure {
+	failures := w.failures
+	w.failures = nil
+	return failures
+}
+
+func (w *Window) drop(s *span, why Fate) {
+	s.status = status{state: done}
+	w.failures = append(w.failures, Failure{s.Range, why})
+}
+
+// reject gives up a span's records. They await the dead-letter topic if the group has one, and are done otherwise.
+func (s *span) reject(cfg Config) {
 	if cfg.DeadLetter {
-		s.status = status{state: why, deliveries: s.deliveries}
+		s.status = status{state: rejected, deliveries: s.deliveries}
 		return
 	}
 	s.status = status{state: done}
@@ -121,7 +163,10 @@ func (s *span) fail(cfg Config, why state) {
 // Expire releases the locks that have timed out, and reports whether there were any.
 func (w *Window) Expire(cfg Config, now time.Time) bool {
 	expired := func(s *span) bool { return s.state == acquired && !now.Before(s.until) }
-	return w.unlockIf(expired, func(s *span) { w.release(cfg, s) })
+	return w.unlockIf(expired, func(s *span) {
+		s.silence.await(s.member)
+		w.abandon(cfg, now, s)
+	})
 }
 
 func (w *Window) unlockIf(matches func(*span) bool, unlock func(*span)) (released bool) {
@@ -141,7 +186,7 @@ func (w *Window) unlockIf(matches func(*span) bool, unlock func(*span)) (release
 func (w *Window) Withhold(cfg Config, member string, now time.Time, ranges []Delivered) {
 	w.takeBack(member, ranges, func(s *span) {
 		earlier := s.pause.withheld
-		w.release(cfg, s)
+		w.abandon(cfg, now, s)
 		if s.state == available {
 			s.pause.withheld = earlier.with(member, now)
 		}
@@ -158,7 +203,9 @@ func (w *Window) UndoAll(member string) bool {
 	return w.unlockIf(func(s *span) bool { return s.heldBy(member) }, (*span).undo)
 }
 
-func (s *span) undo() { s.status = status{deliveries: s.deliveries - 1, pause: s.pause} }
+func (s *span) undo() {
+	s.status = status{deliveries: s.deliveries - 1, pause: s.pause, silence: s.silence}
+}
 
 // takeBack calls change for the parts of ranges that the member still holds from that same delivery.
 func (w *Window) takeBack(member string, ranges []Delivered, change func(*span)) {

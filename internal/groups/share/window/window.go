@@ -13,7 +13,8 @@
 //
 // A record is withheld if a member has acquired it but may not see it, as when a record filter removes it from the
 // response. A departure is the end of a member's share session. After either, the record is kept from some members for
-// a while; see pause.go.
+// a while; see pause.go. Unless the group has chosen its delivery limit, a record that reaches it may be kept; see
+// keep.go.
 package window
 
 import (
@@ -26,6 +27,8 @@ import (
 type Config struct {
 	LockDuration  time.Duration
 	DeliveryLimit int16
+	// Keep delivers a record again although it has reached DeliveryLimit; see keep.go.
+	Keep bool
 	// MaxLocks limits the records that have been delivered and are not done.
 	MaxLocks int64
 	// Renew allows members to renew locks.
@@ -53,11 +56,13 @@ type status struct {
 	member string
 	until  time.Time
 	pause  pause
+	// silence is carried from one delivery to the next.
+	silence silence
 }
 
 func (s *status) equal(other *status) bool {
 	return s.state == other.state && s.deliveries == other.deliveries &&
-		s.member == other.member && s.until == other.until && s.pause.equal(&other.pause)
+		s.member == other.member && s.until == other.until && s.pause.equal(&other.pause) && s.silence.equal(&other.silence)
 }
 
 type span struct {
@@ -74,8 +79,10 @@ type Window struct {
 	spans []span
 	// inFlight counts the offsets of spans that are not done.
 	inFlight int64
-	// dropped has the ranges that TakeDropped has not returned yet.
-	dropped []Range
+	// successes counts the accepted records, less those that have since reached the delivery limit; see keep.go.
+	successes int64
+	// failures has those that TakeFailures has not returned yet.
+	failures []Failure
 }
 
 // New returns a window that delivers from an offset on.
@@ -90,6 +97,11 @@ func (w *Window) InFlight() int64 { return w.inFlight }
 // Lag returns the number of offsets below the log end offset that are not done.
 func (w *Window) Lag(logEnd int64) int64 { return max(logEnd-w.end(), 0) + w.inFlight }
 
+// HasFinished reports whether any offset from logStart on is done.
+func (w *Window) HasFinished(logStart int64) bool {
+	return w.start > logStart || slices.ContainsFunc(w.spans, func(s span) bool { return s.state == done && s.Last >= logStart })
+}
+
 func (w *Window) end() int64 {
 	if len(w.spans) == 0 {
 		return w.start
@@ -97,24 +109,23 @@ func (w *Window) end() int64 {
 	return w.spans[len(w.spans)-1].Last + 1
 }
 
-// Advance gives up the offsets below the log start offset, except for those that await the
-// dead-letter topic. It reports whether there were any.
-func (w *Window) Advance(logStart int64) bool {
+// Advance gives up the offsets below the log start offset, and returns those that were waiting for a member. It leaves
+// those that a member still processes, and those that await the dead-letter topic.
+func (w *Window) Advance(logStart int64) (deleted []Range) {
 	if logStart <= w.start {
-		return false
+		return nil
 	}
-	end := w.end()
-	changed := end < logStart
-	if changed {
-		w.spans = append(w.spans, span{Range{end, logStart - 1}, status{state: done}})
+	if end := w.end(); end < logStart {
+		w.spans = append(w.spans, span{Range{end, logStart - 1}, status{}})
 	}
 	w.update(Range{w.start, logStart - 1}, func(s *span) {
-		if s.state == available || s.state == acquired {
-			s.status, changed = status{state: done}, true
+		if s.state == available {
+			s.status = status{state: done}
+			deleted = append(deleted, s.Range)
 		}
 	})
 	w.normalize()
-	return changed
+	return deleted
 }
 
 // Truncate forgets the offsets from an offset on, because the log will assign them again.

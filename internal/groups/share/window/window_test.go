@@ -89,6 +89,7 @@ func TestAgainstModel(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		cfg := Config{LockDuration: time.Second, DeliveryLimit: 3, MaxLocks: 10}
 		w, now, model := New(0), time.Unix(0, 0), [logEnd]offset{}
+		late := [logEnd]map[string]bool{} // the members whose locks have expired
 		members := rapid.SampledFrom([]string{"a", "b"})
 		release := func(o *offset) { o.holder, o.finished = "", o.deliveries >= cfg.DeliveryLimit }
 		acquire := func(c Claim, size int64) []Delivered {
@@ -119,7 +120,9 @@ func TestAgainstModel(t *testing.T) {
 			now = now.Add(cfg.LockDuration)
 			w.Expire(cfg, now)
 			for i := range model {
-				if model[i].holder != "" {
+				if holder := model[i].holder; holder != "" {
+					late[i] = map[string]bool{"a": late[i]["a"], "b": late[i]["b"]}
+					late[i][holder] = true
 					release(&model[i])
 				}
 			}
@@ -134,12 +137,18 @@ func TestAgainstModel(t *testing.T) {
 				ack := Ack{Range{first, first + rapid.Int64Range(0, 2).Draw(t, "more")}, rapid.SampledFrom([]AckType{Accept, Release, Reject}).Draw(t, "type")}
 				held := ack.Last < logEnd
 				for o := ack.First; held && o <= ack.Last; o++ {
-					held = model[o].holder == member
+					passed := o%7 == 0 && o < w.end()
+					held = model[o].holder == member || late[o][member] || model[o].finished || passed
 				}
 				require.Equal(t, held, w.Acknowledge(cfg, member, now, []Ack{ack}) == nil)
 				for o := ack.First; held && o <= ack.Last; o++ {
-					release(&model[o])
-					model[o].finished = model[o].finished || ack.Type != Release
+					switch {
+					case o%7 == 0, model[o].finished:
+					case ack.Type != Release:
+						model[o] = offset{finished: true}
+					case model[o].holder == member:
+						release(&model[o])
+					}
 				}
 			},
 			"expire": expire,
@@ -147,6 +156,7 @@ func TestAgainstModel(t *testing.T) {
 				var err error
 				w, err = Restore(w.AppendSnapshot(nil))
 				require.NoError(t, err)
+				clear(late[:])
 				for i, o := range model {
 					if o.holder != "" {
 						model[i] = offset{deliveries: o.deliveries - 1}
@@ -210,8 +220,9 @@ func TestAdvanceKeepsDeadLetters(t *testing.T) {
 	w, c := New(0), Claim{Config: Config{MaxLocks: 10, DeadLetter: true}, Member: "a", Records: 3}
 	w.Acquire(&c, Batch{Range{0, 2}, []Range{{0, 2}}})
 	require.NoError(t, w.Acknowledge(c.Config, "a", c.Now, []Ack{{Range{1, 1}, Reject}}))
-	require.True(t, w.Advance(8))
-	require.False(t, w.Advance(8))
+	require.NoError(t, w.Acknowledge(c.Config, "a", c.Now, []Ack{{Range{0, 0}, Accept}, {Range{2, 2}, Accept}}))
+	require.Equal(t, []Range{{3, 7}}, w.Advance(8))
+	require.Empty(t, w.Advance(8))
 	require.Equal(t, "start 1\n1-1 rejected x1\n2-7 done x0", w.String())
 	w.DeadLettered(Range{1, 1})
 	require.Equal(t, "start 8", w.String())

@@ -148,7 +148,7 @@ func (p *planner) groupConfigs(ctx context.Context, _ *Plan) error {
 			p.findings.Add(assess.Warning, observe.GroupSubjectPrefix+name, "run does not copy its configs, so set them on the target: %s", describeConfigs(missing))
 		}
 	}
-	return nil
+	return p.shareDefaults(ctx)
 }
 
 func describeConfigs(c cluster.Configs) string {

@@ -1,7 +1,6 @@
 package state
 
 import (
-	"fmt"
 	"testing"
 
 	"github.com/google/uuid"
@@ -50,37 +49,16 @@ func TestDeletionFindsCommitsFromBeforeAndAfterTheIndex(t *testing.T) {
 	f.commit("a", 1, 1)
 	f.commit("b", 1, 2)
 	f.commit("c", 1, 3)
-	require.Nil(t, f.readers.byTopic)
 	require.NoError(t, f.IndexTopics())
 	f.commit("a", 1)
 	f.commit("d", 1)
-	require.Equal(t, 6, f.readers.size)
 	require.Equal(t, []string{"b", "c"}, f.deleteTopic(1))
 	require.Equal(t, []string{"c"}, f.deleteTopic(2))
-	require.Equal(t, 1, f.readers.size)
-	require.Len(t, f.readers.byTopic, 1)
-}
-
-func TestIndexIsDroppedWhenItHasDoubled(t *testing.T) {
-	f := newReadersFixture(t)
-	f.commit("a", 1, 2)
-	require.NoError(t, f.IndexTopics())
-	for i := range 2 + readersSlack {
-		f.readers.committed(fmt.Sprint(i), []backend.Commit{{}})
+	for topic, want := range map[byte][]string{1: nil, 2: nil, 3: {"c"}} {
+		groups, err := f.GroupsOfTopic(uuid.UUID{topic})
+		require.NoError(t, err)
+		require.Equal(t, want, groups)
 	}
-	require.NotNil(t, f.readers.byTopic)
-	f.commit("b", 1)
-	require.Nil(t, f.readers.byTopic)
-	require.Equal(t, []string{"a"}, f.deleteTopic(1))
-	require.Equal(t, 1, f.readers.size)
-}
-
-func TestIndexThatIsBeingBuiltIsKept(t *testing.T) {
-	f := newReadersFixture(t)
-	f.readers.limit = 1 // of the index that was dropped
-	f.readers.reset(map[uuid.UUID]map[string]struct{}{})
-	f.commit("a", 1, 2)
-	require.Len(t, f.readers.byTopic, 2)
 }
 
 func TestOnlyTheFirstDeletionReadsAllOffsets(t *testing.T) {

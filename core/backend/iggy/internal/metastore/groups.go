@@ -12,6 +12,7 @@ import (
 
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/backend/iggy/journal"
+	"github.com/iggykafka/gateway/core/backend/internal/readers"
 	"github.com/iggykafka/gateway/core/backend/offsetvalue"
 	"github.com/iggykafka/gateway/internal/health/cause"
 	"github.com/iggykafka/gateway/internal/health/fullness"
@@ -38,6 +39,7 @@ type Groups struct {
 	store    *Store
 	topics   Topics
 	maxBytes int64
+	readers  readers.Index
 }
 
 // NewGroups returns the groups in a store. See DefaultMaxBytes for maxBytes.
@@ -65,6 +67,7 @@ func (g *Groups) CommitOffsets(ctx context.Context, group string, commits []back
 	if err != nil || len(changes) == 0 {
 		return err
 	}
+	defer g.readers.Committed(group, commits)
 	return g.store.CommitInTime(ctx, changes...)
 }
 
@@ -163,6 +166,18 @@ func (g *Groups) OffsetGroups() []string {
 		}
 	}
 	return groups
+}
+
+// GroupsOfTopic follows storage.TopicGroups.
+func (g *Groups) GroupsOfTopic(topic uuid.UUID) ([]string, error) {
+	return g.readers.Of(topic, func(found func(uuid.UUID, string)) error {
+		for key := range g.store.Scan(KeyOffset) {
+			if group, p, ok := splitOffsetKey(key); ok {
+				found(p.Topic, group)
+			}
+		}
+		return nil
+	})
 }
 
 // DeleteOffsets deletes all offsets of a group.

@@ -1,0 +1,21 @@
+package plan
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/iggykafka/gateway/internal/replication/engine/cluster"
+)
+
+func TestDifferingDefaults(t *testing.T) {
+	const reset, lock, limit = "share.auto.offset.reset", "share.record.lock.duration.ms", "share.delivery.count.limit"
+	kafka := cluster.Description{Effective: cluster.Configs{reset: "latest", lock: "30000", limit: "5"}}
+	gateway := cluster.Description{Effective: cluster.Configs{reset: "earliest", lock: "300000", limit: "5"}}
+	require.Equal(t, []string{
+		reset + "=earliest (was latest)", lock + "=300000 (was 30000)", "a record that is released at " + limit + " is retried later (was dropped)",
+	}, differingDefaults(kafka, gateway))
+	require.Empty(t, differingDefaults(gateway, gateway))
+	kafka.Overrides = cluster.Configs{lock: "30000", limit: "5"}
+	require.Equal(t, []string{reset + "=earliest (was latest)"}, differingDefaults(kafka, gateway))
+}
