@@ -81,7 +81,7 @@ func TestPromotionFencesShareGroups(t *testing.T) {
 	require.EqualValues(t, 3, shareGroupStart(t, target))
 	setting := kmsg.IncrementalAlterConfigsRequest{Resources: []kmsg.IncrementalAlterConfigsRequestResource{{
 		ResourceType: kmsg.ConfigResourceTypeGroupConfig, ResourceName: "workers",
-		Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{{Name: "share.auto.offset.reset", Value: new("earliest")}},
+		Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{{Name: "share.auto.offset.reset", Value: new("latest")}},
 	}}}
 	_, err := setting.RequestWith(t.Context(), p.source.Client)
 	require.NoError(t, err)
@@ -91,7 +91,7 @@ func TestPromotionFencesShareGroups(t *testing.T) {
 	}}
 	configs, err := describe.RequestWith(t.Context(), target.Client)
 	require.NoError(t, err)
-	require.Equal(t, "latest", *configs.Resources[0].Configs[0].Value)
+	require.Equal(t, "earliest", *configs.Resources[0].Configs[0].Value)
 	moveShareGroup(t, target, 7)
 }
 

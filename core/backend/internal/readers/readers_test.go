@@ -6,9 +6,12 @@ import (
 
 	"github.com/google/uuid"
 	"github.com/stretchr/testify/require"
+	"go.uber.org/goleak"
 
 	"github.com/iggykafka/gateway/core/backend"
 )
+
+func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 func TestIndexIsScannedOnceUntilItHasDoubled(t *testing.T) {
 	var x Index

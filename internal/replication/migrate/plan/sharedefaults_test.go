@@ -4,9 +4,12 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+	"go.uber.org/goleak"
 
 	"github.com/iggykafka/gateway/internal/replication/engine/cluster"
 )
+
+func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 func TestDifferingDefaults(t *testing.T) {
 	const reset, lock, limit = "share.auto.offset.reset", "share.record.lock.duration.ms", "share.delivery.count.limit"
