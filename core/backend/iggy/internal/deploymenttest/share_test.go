@@ -291,6 +291,7 @@ func TestOffsetsForSomePartitionsOfANewTopic(t *testing.T) {
 		for range gateways {
 			leaders = append(leaders, c.addSharer())
 		}
+		leaders[0].configureGroup(member.Group, "share.auto.offset.reset", "latest") // Kafka's default
 		for name, test := range map[string]struct {
 			starts map[int32]int64
 			want   []string
