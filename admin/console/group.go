@@ -72,6 +72,7 @@ type offsetRow struct {
 	Metadata  string
 	At        time.Time
 	Record    string // link to the record that the group reads next, if there is one
+	kept      int64  // the part of a share partition's Lag that has failed
 	shared    bool   // Lag comes from the state of a share partition
 }
 

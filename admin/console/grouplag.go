@@ -15,6 +15,7 @@ import (
 // totalLag is a group's total lag.
 type totalLag struct {
 	Sum        int64
+	Kept       int64 // the part of a share group's Sum that has failed
 	Partitions int
 	// Left counts partitions that are not in the sum, because they exceed the
 	// page's limit or their leader has not responded.
@@ -83,7 +84,7 @@ func (gr groupReader) sharePositions(ctx context.Context, group string) ([]offse
 	rows := make([]offsetRow, len(offsets))
 	for i, o := range offsets {
 		rows[i] = offsetRow{
-			Topic: o.Topic, Partition: backend.Partition{Topic: o.TopicID, Index: o.Partition}, Offset: o.StartOffset, Lag: o.Lag, shared: true,
+			Topic: o.Topic, Partition: backend.Partition{Topic: o.TopicID, Index: o.Partition}, Offset: o.StartOffset, Lag: o.Lag, kept: o.Kept, shared: true,
 		}
 	}
 	return rows, err
@@ -136,6 +137,7 @@ func sum(e *ends, rows []offsetRow) totalLag {
 	for _, row := range rows {
 		if row.Known {
 			l.Sum += row.Lag
+			l.Kept += row.kept
 		} else if !e.asked(row.Partition) {
 			l.Left++
 		}

@@ -82,7 +82,8 @@ type groupDetails struct {
 	Epoch        int32       `json:"epoch,omitempty"` // omitted for a classic group
 	Members      []memberRow `json:"members"`
 	Offsets      []lagRow    `json:"offsets"`
-	Lag          int64       `json:"lag"` // the sum over all partitions with a known lag
+	Lag          int64       `json:"lag"`            // the sum over all partitions with a known lag
+	Kept         int64       `json:"kept,omitempty"` // the part of a share group's lag that has failed
 	reads        lag.Group
 }
 
@@ -129,6 +130,9 @@ func (all groupDetailsList) table(t *table) {
 			t.row("epoch", g.Epoch)
 		}
 		t.row("lag", g.Lag)
+		if g.Kept > 0 {
+			t.row("kept", g.Kept)
+		}
 		if len(g.Members) > 0 {
 			t.gap()
 			g.memberTable(t)

@@ -60,6 +60,7 @@ func describeShareGroup(ctx context.Context, admin adminClient, name string) (*g
 				row.setError(o.Err)
 			} else if ok {
 				row.Committed, row.Lag, row.Kept = o.StartOffset, o.Lag, o.kept
+				details.Kept += o.kept
 			}
 			details.Offsets = append(details.Offsets, row)
 		}

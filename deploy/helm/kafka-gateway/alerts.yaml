@@ -326,8 +326,15 @@ groups:
         expr: increase(kafka_gateway_share_delivery_limit_records_total{outcome="dropped"}[1h]) > 0
         labels: {severity: warning}
         annotations:
-          summary: "A share group has dropped records that reached its delivery limit or were rejected, and no dead-letter topic has them. The log names the group, partition and offsets."
+          summary: "A share group has dropped records that kept failing or that retention deleted, and no dead-letter topic has them. The log names the group, partition and offsets."
           runbook: docs/troubleshooting/alerts.md#kafkagatewaysharerecordsdropped
+      - alert: KafkaGatewayShareRecordsKept
+        expr: kafka_gateway_share_kept_records > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "Share groups keep {{ $value }} failed records, which wait for a later delivery or for their dead-letter topic. The log names the groups."
+          runbook: docs/troubleshooting/alerts.md#kafkagatewaysharerecordskept
       - alert: KafkaGatewayRebalanceStuck
         expr: kafka_gateway_groups{state="PreparingRebalance"} > 0
         for: 10m

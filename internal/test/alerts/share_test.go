@@ -12,7 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-func TestShareRecordsDropped(t *testing.T) {
+func TestShareRecordsKeptAndDropped(t *testing.T) {
 	evaluate(t, func(t *testing.T, s *scraper) {
 		d := deploy(t, s, embedded())
 		client := d.Client()
@@ -24,8 +24,7 @@ func TestShareRecordsDropped(t *testing.T) {
 			configure := kmsg.IncrementalAlterConfigsRequest{Resources: []kmsg.IncrementalAlterConfigsRequestResource{{
 				ResourceType: kmsg.ConfigResourceTypeGroupConfig, ResourceName: group,
 				Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{
-					{Name: "share.auto.offset.reset", Value: new("earliest")}, {Name: "share.delivery.count.limit", Value: new("5")},
-					{Name: "errors.deadletterqueue.topic.name", Value: &deadLetterTopic},
+					{Name: "share.auto.offset.reset", Value: new("earliest")}, {Name: "errors.deadletterqueue.topic.name", Value: &deadLetterTopic},
 				},
 			}}}
 			configured, err := configure.RequestWith(t.Context(), client)
@@ -44,7 +43,10 @@ func TestShareRecordsDropped(t *testing.T) {
 		useUpDeliveries("careful", "dlq.jobs")
 		s.expectNoneSoFar(time.Minute)
 		useUpDeliveries("careless", "")
-		s.expect(time.Minute, "ShareRecordsDropped")
+		s.expect(20*time.Minute, "ShareRecordsKept")
+		_, err = kadm.NewClient(client).DeleteRecords(t.Context(), kadm.Offsets{"jobs": {0: {Topic: "jobs", At: 1}}})
+		require.NoError(t, err)
+		s.expect(5*time.Minute, "ShareRecordsDropped")
 		s.expect(time.Hour)
 	})
 }
