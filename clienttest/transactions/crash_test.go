@@ -80,11 +80,7 @@ func TestCrashAtEveryStep(t *testing.T) {
 				return err == nil
 			})
 			require.NoError(t, s.end(s.commit), "%s: a retry", s.name)
-			refusal := kerr.InvalidTxnState
-			if s.v2 && !s.commit {
-				refusal = kerr.ProducerFenced
-			}
-			require.ErrorIs(t, s.end(!s.commit), refusal, s.name)
+			require.ErrorIs(t, s.end(!s.commit), kerr.InvalidTxnState, s.name)
 		}
 	})
 }

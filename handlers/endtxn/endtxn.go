@@ -7,6 +7,7 @@ package endtxn
 
 import (
 	"context"
+	"strings"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -30,6 +31,9 @@ func New(txns transaction.Coordinator) handler.Handler {
 		handler.HiddenIf(txns == nil), handler.Authorizes(txnapi.IDCheck))
 }
 
+// streamsClient is part of the client ID of every producer of Kafka Streams.
+const streamsClient = "-StreamThread-"
+
 type ender struct{ txns transaction.Coordinator }
 
 func (e ender) end(ctx context.Context, call handler.Call, req *kmsg.EndTxnRequest) (*kmsg.EndTxnResponse, error) {
@@ -48,6 +52,11 @@ func (e ender) end(ctx context.Context, call handler.Call, req *kmsg.EndTxnReque
 		BumpEpoch: req.Version >= epochBumpSince,
 	})
 	inStore.End()
+	// A commit after the transaction's timeout gets InvalidTxnState, as on Kafka 4.4. That shuts Kafka Streams down,
+	// whereas it recovers from ProducerFenced (KAFKA-20785). Spring Kafka skips the records after ProducerFenced.
+	if code == transaction.InvalidTxnState && req.Commit && strings.Contains(call.ClientID, streamsClient) {
+		code = transaction.ProducerFenced
+	}
 	// Replace a code that this version's clients do not know with one that they can handle.
 	resp.ErrorCode = txnapi.Errors{ProducerFenced: req.Version >= producerFencedSince}.Code(code)
 	if code == transaction.None {

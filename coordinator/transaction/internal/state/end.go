@@ -22,11 +22,6 @@ func (s *State) End(env Env, r transaction.EndRequest) (*State, transaction.Code
 	switch code := s.Check(r.Producer); {
 	case retry && s.Phase == complete:
 		return s, transaction.None
-	case retry && r.BumpEpoch && r.Commit:
-		// A producer does not commit what it has aborted, so the coordinator has aborted this
-		// transaction, as it does after the timeout. Kafka Streams recovers from ProducerFenced, but
-		// shuts down after InvalidTxnState (KAFKA-20785).
-		return s, transaction.ProducerFenced
 	case retry:
 		return s, transaction.InvalidTxnState
 	case code != transaction.None:
