@@ -48,7 +48,8 @@ type Config struct {
 	MaxConnections int `koanf:"max_connections"`
 	// MaxConnectionsPerAddress is the maximum number of open connections from one IP
 	// address (default 0: unlimited). An IPv6 /64 network counts as one address.
-	// Connections over the limit are closed immediately.
+	// At the limit, a new connection replaces one that has sent nothing for
+	// first_request_timeout. Otherwise it is closed immediately.
 	MaxConnectionsPerAddress int `koanf:"max_connections_per_address,zero"`
 	// ConnectionRate is the maximum number of connections accepted per second across
 	// all listeners, with an equal burst size (default 0: unlimited). Further

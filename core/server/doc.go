@@ -74,6 +74,9 @@
 //     locking out the others.
 //  3. Otherwise the new connection is closed.
 //
+// At max_connections_per_address, a new connection replaces its address's oldest pending one, if that is older than
+// first_request_timeout.
+//
 // Connections from trusted proxies count as one address, without per-address limits, until their PROXY header
 // names the client.
 //

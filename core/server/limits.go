@@ -50,14 +50,16 @@ type connSlots struct {
 	addresses  map[netip.Addr]*address // those with connections
 }
 
-// take gives a connection a slot. If the listener or the server is full, it tries to take the slot of a silent
-// connection (silent.go), and returns that connection for the caller to close.
+// take gives a connection a slot. If its address, the listener or the server is full, it tries to take the slot of a
+// silent connection (silent.go), and returns that connection for the caller to close.
 func (p *connSlots) take(c *conn) (evicted *conn, err error) {
 	if !c.proxied && p.full(c.from) {
-		return nil, errAddressFull
-	}
-	if l := c.listener; l.cfg.MaxConnections > 0 && l.usedSlots >= l.cfg.MaxConnections {
-		evicted = l.evictionCandidate(c.from)
+		evicted = c.s.overdueOf(c.from, c.listener)
+		if evicted == nil {
+			return nil, errAddressFull
+		}
+	} else if c.listener.full() {
+		evicted = c.listener.evictionCandidate(c.from)
 		if evicted == nil {
 			return nil, errListenerFull
 		}
@@ -80,18 +82,27 @@ func (p *connSlots) full(from netip.Addr) bool {
 	return a != nil && p.each > 0 && a.open >= p.each
 }
 
-// identify moves a proxied connection to the address of its client.
-func (p *connSlots) identify(c *conn, client netip.Addr) error {
-	switch {
-	case c.address == nil: // it has been evicted, and ends soon
-	case p.full(client):
-		return errAddressFull
-	default:
-		p.leave(c)
-		c.from = client
-		p.enter(c)
+// full reports whether a listener has reached its own max_connections.
+func (l *listener) full() bool {
+	return l.cfg.MaxConnections > 0 && l.usedSlots >= l.cfg.MaxConnections
+}
+
+// identify moves a proxied connection to the address of its client. Like take, it may return a connection to close.
+func (p *connSlots) identify(c *conn, client netip.Addr) (evicted *conn, err error) {
+	if c.address == nil { // it has been evicted, and ends soon
+		return nil, nil
 	}
-	return nil
+	if p.full(client) {
+		evicted = c.s.overdueOf(client, c.listener)
+		if evicted == nil {
+			return nil, errAddressFull
+		}
+		p.leave(evicted)
+	}
+	p.leave(c)
+	c.from = client
+	p.enter(c)
+	return evicted, nil
 }
 
 // enter counts a connection as open and pending.

@@ -69,6 +69,43 @@ func TestConnectionsOfAnAddress(t *testing.T) {
 	})
 }
 
+func TestSilentConnectionsDoNotLockOutTheirAddress(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		r := pipes(t, func(c *Config) { c.MaxConnectionsPerAddress = 2 }, dispatchtest.Heartbeat(nil))
+		stranger := r.pipeFrom("10.0.0.8")
+		active, silent := r.pipeFrom("10.0.0.7"), r.pipeFrom("10.0.0.7")
+		active.ask(quick(0), 4)
+		r.pipeFrom("10.0.0.7").expectClosed()
+
+		time.Sleep(r.cfg.FirstRequestTimeout + time.Second)
+		r.pipeFrom("10.0.0.7").ask(quick(0), 4)
+		silent.expectClosed()
+		r.pipeFrom("10.0.0.7").expectClosed()
+		active.ask(quick(0), 4)
+		stranger.ask(quick(0), 4)
+	})
+}
+
+func TestOversizedRequestIsLogged(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		r := pipes(t, nil, dispatchtest.Heartbeat(nil))
+		warnings := func(c *client) int {
+			c.sendRaw([]byte{0x7f, 0, 0, 0})
+			c.expectClosed()
+			synctest.Wait()
+			return r.logs.FilterMessageSnippet("max_frame_size").Len()
+		}
+		require.Zero(t, warnings(r.pipe()), "this client may speak another protocol")
+		for range 2 {
+			c := r.pipe()
+			c.ask(quick(0), 4)
+			require.Equal(t, 1, warnings(c))
+		}
+	})
+}
+
 // Connections that wait for their first use do not lock a new client out.
 func TestClientGetsInWhileSilentConnectionsHoldAllSlots(t *testing.T) {
 	t.Parallel()

@@ -56,9 +56,13 @@ func (c *conn) identify() error {
 	exact, counted := remote(&c.socket)
 	err = c.s.takeRate(exact, counted)
 	if err == nil {
+		var evicted *conn
 		c.s.mu.Lock()
-		err = c.s.connSlots.identify(c, counted)
+		evicted, err = c.s.connSlots.identify(c, counted)
 		c.s.mu.Unlock()
+		if evicted != nil {
+			evicted.displace()
+		}
 	}
 	if err != nil {
 		c.listener.reportRefusal(c.socket.RemoteAddr(), err)

@@ -25,7 +25,7 @@ var (
 	errWriteTimeout        = errors.New("client did not read the response within write_timeout")
 	errShutdown            = errors.New("gateway is shutting down")
 	errLoginRefused        = errors.New("authentication failed")
-	errDisplaced           = errors.New("silent connection evicted for a new client: max_connections reached")
+	errDisplaced           = errors.New("silent connection evicted for a new client: a limit on connections is reached")
 	errLastResponse        = errors.New("the response is the last of its connection")
 	errInsecure            = errors.New("cannot secure the connection")
 )
@@ -119,6 +119,13 @@ func (c *conn) report(err error) {
 	failed, inRequest := errors.AsType[*dispatch.Error](err)
 	if warning := warningFor(err); warning != "" && inRequest && c.s.refusedClients.due(time.Now(), c.socket.RemoteAddr(), failed) {
 		level, message = zapcore.WarnLevel, warning
+	}
+	// The client of an oversized request sees only a closed connection, and retries until its timeout. One that has
+	// never sent a valid request is more likely to speak another protocol.
+	if reason == badFrame && c.begun {
+		c.s.oversizedLog.Do(func() {
+			level, message = zapcore.WarnLevel, "connection closed: a request's size is invalid or above max_frame_size"
+		})
 	}
 	line := c.s.log.Check(level, message)
 	if line == nil {

@@ -69,6 +69,7 @@ type Server struct {
 
 	suspectLog, fullLog rate.Sometimes
 	noResumeLog         rate.Sometimes
+	oversizedLog        rate.Sometimes
 	refusedClients      *refusedClients // limits the log lines about clients that are disconnected without a response
 }
 
@@ -134,6 +135,7 @@ func New(
 	}
 	s.suspectLog.Interval, s.fullLog.Interval = time.Minute, time.Minute
 	s.noResumeLog.Interval = time.Minute
+	s.oversizedLog.Interval = time.Minute
 	s.refusedClients = newRefusedClients()
 	s.bulk = newBulk(&s.pool)
 	s.records.New = func() any { return bufio.NewWriterSize(nil, oneRecord) }

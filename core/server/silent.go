@@ -7,7 +7,7 @@ import (
 )
 
 // silent holds a listener's connections that have not sent a request, or not authenticated, yet. They are the only
-// ones that can be evicted when max_connections is reached. It finds both candidates quickly: the oldest connection,
+// ones that can be evicted at a limit on connections. It finds both candidates quickly: the oldest connection,
 // and the address that has the most. "Eviction" in doc.go has the rules. The server's mu guards it.
 type silent struct {
 	all   *list.List // oldest first
@@ -107,6 +107,21 @@ func (s *silent) longest() *conn {
 		return c
 	}
 	return nil
+}
+
+// overdueOf returns an address's oldest silent connection if first_request_timeout has passed for it, or nil. Its
+// eviction must make room on the listener of the new connection, so it is on that listener if that is full.
+func (s *Server) overdueOf(from netip.Addr, target *listener) (oldest *conn) {
+	for _, l := range s.listeners {
+		of := l.silent.of[from]
+		if of == nil || l != target && target.full() {
+			continue
+		}
+		if c := of.Front().Value.(*conn); c.firstRequestDue() && (oldest == nil || c.opened.Before(oldest.opened)) {
+			oldest = c
+		}
+	}
+	return oldest
 }
 
 // evictionCandidate returns the listener's connection to evict for a new one from an address, or
