@@ -144,7 +144,8 @@ func (m *Flushed) SyncAtShutdown(logs []Log) error {
 		}
 		for _, seg := range log.Segments {
 			if seg.Next > log.SyncedBelow && p.Err() == nil {
-				work.Go(func() error { return m.syncer.syncFile(p, seg.File) })
+				file := seg.File // capturing seg would allocate it for every segment
+				work.Go(func() error { return m.syncer.syncFile(p, file) })
 			}
 		}
 	}

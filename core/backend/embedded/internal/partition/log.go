@@ -96,7 +96,7 @@ func (p *Log) ID() schema.Partition {
 // Reader returns the access to the partition's batches.
 func (p *Log) Reader() reader.Reader {
 	files := reader.Files{ID: p.ID(), Dir: p.deps.Dir, Meta: p.deps.Meta, Cache: p.deps.Files}
-	return reader.Reader{Files: files, Log: p, Topic: p.Topic, Epochs: &p.epochs, Searches: p.deps.Searches}
+	return reader.Reader{Files: files, Log: p, Topic: p.Topic, Epochs: &p.epochs, Searches: p.deps.Searches, Now: p.deps.Now}
 }
 
 // Err returns backend.ErrUnknownTopic if the partition is deleted, and backend.ErrStorage if it is offline.

@@ -28,13 +28,12 @@ const (
 
 // Range returns a range with whole batches from an offset on. It checks their headers as Store.Read
 // does. ok is false if the caller must use Store.Read instead: after any error, for a small read,
-// and for batches from before the store was opened, whose CRCs have to be verified.
+// and for batches that are not recent, whose CRCs have to be verified.
 func (r Reader) Range(offset int64, maxBytes int) (b rangelog.Batches, ok bool) {
 	// at is the position of the batch with that offset. Its segment is nil at the end of the log.
 	at, bounds, err := r.seek(offset)
 	g := at.Segment
-	// The first g.SizeAtOpen bytes of the segment were written before the store was opened.
-	if err != nil || g.File == nil || at.Pos < g.SizeAtOpen {
+	if err != nil || g.File == nil || !r.recent(at) {
 		return b, false
 	}
 	file, err := r.Cache.ForReading(g.File)

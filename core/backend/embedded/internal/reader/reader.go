@@ -3,14 +3,15 @@
 // It holds none of the partition's locks while it reads. It works on copies of segments, and reads only the bytes
 // that were visible in them. If retention or compaction has removed a segment meanwhile, it looks again.
 //
-// Batch headers are always checked. CRCs are checked for batches from before the store was opened, and
-// after any sign of damage; the others are left to the client. Damage fails only the reads of its own offsets.
+// Batch headers are always checked. So are CRCs, because some clients check none. Only batches that were written in
+// about the last minute are exempt, unless there is a sign of damage. Damage fails only the reads of its own offsets.
 package reader
 
 import (
 	"cmp"
 	"errors"
 	"slices"
+	"time"
 
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/backend/embedded/internal/segment"
@@ -39,7 +40,11 @@ type Reader struct {
 	Topic    Topic
 	Epochs   *Epochs
 	Searches *timesearch.Memory
+	Now      func() time.Time
 }
+
+// recent reports whether the batches from a position on may be served without a check of their CRCs.
+func (r Reader) recent(at segment.Position) bool { return at.Recent(at.Pos, r.Now().UnixMilli()) }
 
 // Read returns whole batches from an offset on.
 func (r Reader) Read(req backend.Read) ([]byte, backend.Bounds, error) {
@@ -71,9 +76,9 @@ func readGap(req backend.Read, bounds backend.Bounds) []byte {
 }
 
 // readFrom returns whole batches from a position, up to the first damaged one. It checks their CRCs
-// if the position was already in the file when the store opened (SizeAtOpen).
+// unless all of them are recent.
 func (r Reader) readFrom(at segment.Position, req backend.Read) ([]byte, error) {
-	b, err := r.readBatches(at, req, at.Pos < at.SizeAtOpen)
+	b, err := r.readBatches(at, req, !r.recent(at))
 	if err == nil || errors.Is(err, segment.ErrDeleted) {
 		return b, err
 	}

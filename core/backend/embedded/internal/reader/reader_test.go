@@ -41,7 +41,7 @@ type fixture struct {
 	failure  error
 	epoch    int32
 	source   string
-	// recent says that the batches were appended since the store opened.
+	// recent says that the batches were appended in the last minute.
 	recent bool
 
 	reads int                    // of segment files
@@ -61,7 +61,7 @@ func newFixtureOn(t *testing.T, files vfs.FS, path string) *fixture {
 	dir := volume.New(errorfs.Wrap(files, errorfs.InjectorFunc(f.inject)), path, zap.New(core), time.Now())
 	cache := segment.NewCache(dir.FS, 100, segment.NewRanges(dir.Log))
 	t.Cleanup(func() { require.NoError(t, cache.CloseAll()) })
-	f.Reader = Reader{Files: Files{Dir: dir, Meta: meta, Cache: cache}, Log: f, Topic: f, Epochs: new(Epochs), Searches: timesearch.NewMemory()}
+	f.Reader = Reader{Files: Files{Dir: dir, Meta: meta, Cache: cache}, Log: f, Topic: f, Epochs: new(Epochs), Searches: timesearch.NewMemory(), Now: time.Now}
 	return f
 }
 
@@ -109,7 +109,7 @@ func (f *fixture) Locate(offset int64) (segment.Position, backend.Bounds, error)
 	}
 	at, err := f.list.Locate(offset)
 	if f.recent {
-		at.SizeAtOpen = 0
+		at.NoteWrite(0, time.Now().UnixMilli())
 	}
 	return at, f.list.Bounds(), err
 }

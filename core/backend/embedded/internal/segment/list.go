@@ -65,7 +65,6 @@ func NewList(offsets Offsets, segments []Segment) List {
 	l := List{offsets: offsets, segments: slices.Clone(segments)}
 	for i := range l.segments {
 		g := &l.segments[i]
-		g.SizeAtOpen = g.Size
 		g.makeVisible(g.Extent)
 	}
 	l.renumber()
@@ -139,7 +138,7 @@ func (l *List) Append(b *record.Batch, now int64) schema.Extent {
 	if g.Size == 0 {
 		g.Created = now
 	}
-	g.Written = now
+	g.NoteWrite(g.Size, now)
 	g.add(l.offsets.Next, int64(len(b.Bytes)), l.offsets.Next+int64(b.LastOffsetDelta)+1, b.MaxTimestamp)
 	l.offsets.Next = g.Next
 	return g.Extent

@@ -154,7 +154,7 @@ func (s *script) describe() {
 	s.print("%d to %d, visible to %d, synced to %d, %d bytes%s", log.Start, log.Next, log.HighWatermark, log.SyncedBelow,
 		s.list.Status().Size, when(log.Waiting > 0, ", %d waiting", log.Waiting))
 	for _, g := range log.Segments {
-		notes := when(g.SizeAtOpen > 0, ", recovered") + when(g.Sealed, ", sealed") + when(g.InMetadata, ", saved") +
+		notes := when(g.Sealed, ", sealed") + when(g.InMetadata, ", saved") +
 			when(len(g.UnsavedIndex) > 0, ", index %v", g.UnsavedIndex)
 		s.print("  %d to %d: %d of %d bytes visible%s", g.Base, g.Next, g.VisibleSize, g.Size, notes)
 	}

@@ -36,9 +36,6 @@ type Segment struct {
 	// offset minus that of the original segment. The shared log may still have the piece's records under the
 	// original's base offset. SplitAt is not stored, because a start empties the shared log.
 	SplitAt int64
-	// SizeAtOpen is the number of bytes that were already in the file when the store opened. Reads
-	// check the CRCs of those batches, which may have been damaged since they were written.
-	SizeAtOpen int64
 	// UnsavedIndex has the index entries that are not in the metadata yet. Copies share its elements,
 	// which therefore never change.
 	UnsavedIndex []schema.IndexEntry
@@ -49,6 +46,7 @@ type Segment struct {
 	// positions have a meaning: they give the number of bytes available to a fetch.
 	logPosition    int64
 	lastIndexedPos int64 // position of the last entry; the first batch needs none
+	recent         recentWrites
 }
 
 // New returns an empty segment. created is in Unix milliseconds.
