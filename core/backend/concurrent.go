@@ -13,7 +13,8 @@ type Concurrency struct {
 	// then call [Waiting] before they wait.
 	Reads int
 	// SharedSyncs says that overlapping appends wait for the same sync, whatever their partitions.
-	// A connection may then have many more small Produce requests in progress.
+	// A connection may then have many more small Produce requests in progress. Its OffsetCommit
+	// requests overlap too, if Offsets.CommitOffsets calls [Queued].
 	SharedSyncs bool
 }
 
@@ -41,8 +42,8 @@ type (
 	waitingKey struct{}
 )
 
-// WithQueued returns a context for one call to Logs.Append. Calling [Queued] with that
-// context calls queued.
+// WithQueued returns a context for one call to Logs.Append or Offsets.CommitOffsets. Calling
+// [Queued] with that context calls queued.
 func WithQueued(ctx context.Context, queued func()) context.Context {
 	return context.WithValue(ctx, queuedKey{}, queued)
 }
@@ -53,6 +54,9 @@ func WithQueued(ctx context.Context, queued func()) context.Context {
 //
 // Append calls Queued at most once, from the goroutine on which Append was called. It does
 // not call Queued if it has nothing to wait for. Queued does not block.
+//
+// With [Concurrency.SharedSyncs], Offsets.CommitOffsets may call it in the same way, once no later
+// commit can overtake its own.
 func Queued(ctx context.Context) {
 	if queued, ok := ctx.Value(queuedKey{}).(func()); ok {
 		queued()

@@ -4,7 +4,7 @@ import "time"
 
 // MaxOverlap is the maximum number of requests that may be in progress on one connection.
 // It equals the number of requests that an idempotent producer keeps in flight. Only the built-in
-// Produce handler may exceed it, and only if nothing wraps or replaces it.
+// handlers of Produce and OffsetCommit may exceed it, and only if nothing wraps or replaces them.
 const MaxOverlap = 5
 
 // Overlapping returns a handler that has opted in to overlapping requests. Its calls
@@ -30,8 +30,8 @@ type overlapping struct{ Handler }
 //   - After AwaitTurn returns, the responses to all earlier requests have been sent.
 //
 // If a request does not yield, its response is sent before the next request begins. A
-// request for an API that does not overlap begins only after all earlier responses have
-// been sent.
+// request for another API, or for one that does not overlap, begins only after all earlier
+// responses have been sent.
 type Overlap interface {
 	// Yield allows the next request to begin. It does not block. Call it at most once,
 	// before Handle returns, and do not use Call.Login afterwards. Yield retains claims,

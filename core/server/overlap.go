@@ -26,8 +26,8 @@ import (
 //   - Only the leader reads from the connection. It handles the request that it
 //     has read, so requests begin in the order in which they arrived.
 //   - A request begins only when every earlier one has ended or yielded. At most
-//     handler.MaxOverlap are in progress, and a request for an API that does not
-//     overlap waits until all earlier ones have ended.
+//     handler.MaxOverlap are in progress, and all are for one API. Any other
+//     request waits until all earlier ones have ended.
 //   - Only small requests that share a sync exceed that number (requests.MaxSharedSyncOverlap).
 //     Each needs one of the server's extra slots, and never waits for one.
 //   - A request writes its response only after the previous one has ended, so
@@ -65,8 +65,12 @@ import (
 // lookAhead, and every idle connection would hold several goroutines. Here, an
 // idle connection has one, and a fast request is read, handled and answered on it.
 
+// apiKey is the API key of a request, as its frame has it.
+type apiKey [2]byte
+
 // yielded is a request that has yielded. It implements guard.Before. A nil *yielded has ended.
 type yielded struct {
+	api     apiKey
 	claims  []uint64    // sorted; only the leader uses them
 	more    bool        // its handler has called AllowMore
 	handled atomic.Bool // only the response is left to write
@@ -147,7 +151,7 @@ func (c *conn) admit(t *turn) error {
 // makeRoom waits for the requests that t may not overlap. A throttled client has one request in
 // progress at a time, and none while it is muted.
 func (c *conn) makeRoom(t *turn) error {
-	if c.s.dispatch.Overlaps(t.frame.Payload) {
+	if c.s.dispatch.Overlaps(t.frame.Payload) && apiKey(t.frame.Payload) == c.pipeline.last().api {
 		if err := c.limitOverlap(t); err != nil {
 			return err
 		}
@@ -196,7 +200,7 @@ func (t *turn) Yield(claims []uint64) {
 		return
 	}
 	slices.Sort(claims)
-	t.yielded = &yielded{claims: claims, more: t.more, done: make(chan struct{})}
+	t.yielded = &yielded{api: apiKey(t.frame.Payload), claims: claims, more: t.more, done: make(chan struct{})}
 	c.pipeline = append(c.pipeline, t.yielded)
 	c.nextCaller = c.nextCaller.Next()
 	if c.watch.ends() {

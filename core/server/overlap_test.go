@@ -208,27 +208,30 @@ func TestNoOverlapWithoutOptIn(t *testing.T) {
 	})
 }
 
+// That holds even if the other API overlaps too, so a commit never overtakes the records before it.
 func TestOtherAPIsWaitForOverlappingRequests(t *testing.T) {
 	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
-		g, beat := newGated(), make(chan struct{}, 1)
-		heartbeat := dispatchtest.Heartbeat(func(context.Context, handler.Call, *kmsg.HeartbeatRequest) (*kmsg.HeartbeatResponse, error) {
-			beat <- struct{}{}
-			return kmsg.NewPtrHeartbeatResponse(), nil
+	for _, optIn := range []func(handler.Handler) handler.Handler{func(h handler.Handler) handler.Handler { return h }, handler.Overlapping} {
+		synctest.Test(t, func(t *testing.T) {
+			g, beat := newGated(), make(chan struct{}, 1)
+			heartbeat := dispatchtest.Heartbeat(func(context.Context, handler.Call, *kmsg.HeartbeatRequest) (*kmsg.HeartbeatResponse, error) {
+				beat <- struct{}{}
+				return kmsg.NewPtrHeartbeatResponse(), nil
+			})
+			c := pipes(t, nil, handler.Overlapping(g), optIn(heartbeat)).pipe()
+			c.pipeline(-1, 1, 2, 0, 4)
+			g.end(nil, 1)
+			c.stored(1, 1)
+			require.Equal(t, []int{1, 2}, g.begun())
+			require.Empty(t, beat)
+			g.end(nil, 2)
+			c.stored(2, 2)
+			correlation, _ := c.receive()
+			require.EqualValues(t, 3, correlation)
+			g.end(nil, 3)
+			c.stored(4, 4)
 		})
-		c := pipes(t, nil, handler.Overlapping(g), heartbeat).pipe()
-		c.pipeline(-1, 1, 2, 0, 4)
-		g.end(nil, 1)
-		c.stored(1, 1)
-		require.Equal(t, []int{1, 2}, g.begun())
-		require.Empty(t, beat)
-		g.end(nil, 2)
-		c.stored(2, 2)
-		correlation, _ := c.receive()
-		require.EqualValues(t, 3, correlation)
-		g.end(nil, 3)
-		c.stored(4, 4)
-	})
+	}
 }
 
 // The requests before a failed one get responses, and those after it do not.

@@ -13,6 +13,7 @@ import (
 	"github.com/iggykafka/gateway/coordinator"
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/internal/groups/groupapi"
+	"github.com/iggykafka/gateway/internal/requests"
 )
 
 // badRequest responds to a malformed request with INVALID_REQUEST. Every version has a
@@ -39,5 +40,8 @@ func (b heartbeater) heartbeat(ctx context.Context, call handler.Call, req *kmsg
 		InstanceID: req.InstanceID,
 		Generation: req.Generation,
 	}))
+	if resp.ErrorCode == kerr.UnknownMemberID.Code {
+		requests.MembershipOf(ctx).NoteUnknown(req.Group)
+	}
 	return resp, nil
 }

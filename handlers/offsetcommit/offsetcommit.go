@@ -25,6 +25,7 @@ import (
 	"github.com/iggykafka/gateway/core/settings"
 	"github.com/iggykafka/gateway/core/topicadmin"
 	"github.com/iggykafka/gateway/internal/groups/groupapi"
+	"github.com/iggykafka/gateway/internal/requests"
 	"github.com/iggykafka/gateway/internal/requests/storewait"
 	"github.com/iggykafka/gateway/internal/util/lists"
 )
@@ -42,15 +43,24 @@ const textCopies = 4
 type Store interface {
 	backend.Topics
 	backend.Offsets
+	backend.Entries
 }
 
 // New returns the handler for the given coordinator and store. A malformed request closes the
 // connection, because error codes are per partition, and a client treats an omitted partition
 // as committed.
 func New(groups coordinator.CommitChecker, store Store, limits settings.Offsets) handler.Handler {
-	return handler.For(2, 10, handler.CloseConnection, committer{groups, store, limits}.commit,
+	spec := []handler.Option{
 		handler.RunsOn(handler.Coordinator),
-		handler.Authorizes(groupapi.MemberCheck, topicadmin.TopicCheck(kmsg.ACLOperationRead)))
+		handler.Authorizes(groupapi.MemberCheck, topicadmin.TopicCheck(kmsg.ACLOperationRead)),
+	}
+	build := func(more ...handler.Option) handler.Handler {
+		return handler.For(2, 10, handler.CloseConnection, committer{groups, store, limits}.commit, append(spec, more...)...)
+	}
+	if logs, ok := store.(backend.Logs); ok && backend.ConcurrencyOf(logs).SharedSyncs {
+		return overlapping(build)
+	}
+	return build()
 }
 
 type committer struct {
@@ -73,6 +83,10 @@ func (c committer) commit(ctx context.Context, call handler.Call, req *kmsg.Offs
 	if len(b.commits) == 0 {
 		return resp, nil // as in Kafka, the group's membership is then not checked
 	}
+	if code := c.checkRestored(ctx, req); code != 0 {
+		b.refuse(code)
+		return resp, nil
+	}
 	// The coordinator checks the member as for a heartbeat. Before v9, a request cannot come from a
 	// member of a consumer group (KIP-848), so ClassicOnly limits it to members that use the
 	// classic protocol.
@@ -83,6 +97,9 @@ func (c committer) commit(ctx context.Context, call handler.Call, req *kmsg.Offs
 		Generation: req.Generation,
 		Commit:     &coordinator.Commit{Partitions: b.partitions(), ClassicOnly: req.Version < memberEpochsSince},
 	}); code != coordinator.None {
+		if code == coordinator.UnknownMemberID && req.MemberID != "" {
+			requests.MembershipOf(ctx).NoteUnknown(req.Group)
+		}
 		b.refuse(int16(code))
 		return resp, nil
 	}
@@ -90,7 +107,7 @@ func (c committer) commit(ctx context.Context, call handler.Call, req *kmsg.Offs
 		kerr.OffsetMetadataTooLarge.Code)
 	if len(b.commits) > 0 {
 		inStore := storewait.Begin(&call)
-		err := c.store.CommitOffsets(ctx, req.Group, b.commits)
+		err := c.store.CommitOffsets(withYield(ctx, call.Overlap), req.Group, b.commits)
 		inStore.End()
 		if err != nil {
 			b.refuse(storeCode(err))

@@ -14,6 +14,7 @@ import (
 	"github.com/iggykafka/gateway/coordinator"
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/internal/groups/groupapi"
+	"github.com/iggykafka/gateway/internal/requests"
 	"github.com/iggykafka/gateway/internal/util/lists"
 )
 
@@ -61,6 +62,7 @@ func (s syncer) sync(ctx context.Context, call handler.Call, req *kmsg.SyncGroup
 	})
 	resp.ErrorCode = int16(synced.Code)
 	if synced.Code == coordinator.None {
+		requests.MembershipOf(ctx).NoteSync()
 		resp.ProtocolType = &synced.ProtocolType
 		resp.Protocol = &synced.Protocol
 		resp.MemberAssignment = synced.Assignment

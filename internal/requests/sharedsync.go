@@ -2,12 +2,13 @@ package requests
 
 import "github.com/iggykafka/gateway/core/handler"
 
-// This file lets the Produce handler tell the server that more of a connection's requests may be in progress at once,
+// This file lets the handlers of Produce and OffsetCommit tell the server that more of a connection's requests may be in progress at once,
 // because they all wait for the same sync of the store.
 //
 // A sync takes as long for many small requests as for one. A connection's throughput is therefore limited by how many
 // of its requests can wait for a sync together. The usual limit, handler.MaxOverlap, is enough for a client that puts
-// all partitions into one request. But librdkafka sends a request for each partition.
+// all partitions into one request. But librdkafka sends a request for each partition, and a consumer may commit each
+// record without waiting.
 
 const (
 	maxOverlapRequests = 256

@@ -19,6 +19,9 @@ type Batch struct {
 	err error
 	// onCommit are called after a successful commit.
 	onCommit []func()
+	// Queued, if set, is called with storage.sync once the batch has its place in the write-ahead log, before Commit
+	// waits for the sync. Any later batch is applied after this one, and may share that sync.
+	Queued func()
 }
 
 // Batch returns an empty batch.
@@ -78,7 +81,7 @@ func (b *Batch) Commit(how Guarantee) error {
 	if b.err != nil {
 		return b.err
 	}
-	if err := b.meta.apply(b.changes, how); err != nil {
+	if err := b.meta.apply(b.changes, how, b.Queued); err != nil {
 		return err
 	}
 	for _, f := range b.onCommit {

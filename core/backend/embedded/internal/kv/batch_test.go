@@ -57,6 +57,6 @@ func TestRefusedBatchIsNotAcknowledgedByItsSync(t *testing.T) {
 	onMeta(t, WriteSynced, func(t *testing.T, b *metaBox) {
 		var invalid pebble.Batch
 		require.NoError(t, invalid.SetRepr(append(make([]byte, batchrepr.HeaderLen), 0xff)))
-		require.ErrorIs(t, b.apply(&invalid, Acknowledged), pebble.ErrInvalidBatch)
+		require.ErrorIs(t, b.apply(&invalid, Acknowledged, nil), pebble.ErrInvalidBatch)
 	})
 }

@@ -181,8 +181,8 @@ func Open(dir string, fs *volume.FS, how Access, log *zap.Logger, freeSpace func
 }
 
 // apply writes a batch and closes it. After an error the store has failed, and
-// only reopening it shows whether the batch reached the disk.
-func (m *DB) apply(b *pebble.Batch, how Guarantee) (err error) {
+// only reopening it shows whether the batch reached the disk. queued is [Batch.Queued].
+func (m *DB) apply(b *pebble.Batch, how Guarantee, queued func()) (err error) {
 	commit := &unsyncedCommit{done: make(chan struct{})}
 	defer close(commit.done) // runs last, so that a waiter sees the failure
 	defer func() {
@@ -218,7 +218,7 @@ func (m *DB) apply(b *pebble.Batch, how Guarantee) (err error) {
 		defer m.fs.durableCommits.Add(-1)
 	}
 	if toDisk && m.sync {
-		if err = m.unsynced.apply(m.db, b, commit); err == nil && m.Failure() == nil {
+		if err = m.unsynced.apply(m.db, b, commit, queued); err == nil && m.Failure() == nil {
 			m.unsynced.show(commit)
 		}
 	} else {

@@ -19,6 +19,7 @@ import (
 	"github.com/iggykafka/gateway/core/backend/embedded/internal/schema"
 	"github.com/iggykafka/gateway/core/backend/embedded/internal/storeerr"
 	"github.com/iggykafka/gateway/core/backend/embedded/internal/tasks"
+	"github.com/iggykafka/gateway/core/backend/internal/readers"
 	"github.com/iggykafka/gateway/core/backend/offsetvalue"
 )
 
@@ -43,8 +44,8 @@ type Offsets struct {
 	// groupLocks keep a group's offsets from expiring during a commit. A commit first pins the
 	// topics, and then takes its group's lock.
 	groupLocks *groupLocks
-	// readers finds the groups of a topic that is deleted.
-	readers readers
+	// readers finds the groups that have offsets for a topic.
+	readers readers.Index
 	// Budget limits the total size of the committed offsets.
 	Budget *Budget
 	// Counter returns the total size of the committed offsets in bytes, and gives up when quit is
@@ -86,7 +87,8 @@ func (o *Offsets) Commit(ctx context.Context, group string, commits []backend.Co
 	for _, c := range changes {
 		b.Change(c.key, c.value)
 	}
-	defer o.readers.committed(group, commits)
+	defer o.readers.Committed(group, commits)
+	b.Queued = func() { backend.Queued(ctx) }
 	return b.Commit(kv.Acknowledged) // survives kill -9, and with storage.sync a power failure
 }
 

@@ -5,16 +5,9 @@ import (
 
 	"github.com/google/uuid"
 
-	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/backend/embedded/internal/kv"
 	"github.com/iggykafka/gateway/core/backend/embedded/internal/schema"
-	index "github.com/iggykafka/gateway/core/backend/internal/readers"
 )
-
-// readers finds the groups that have offsets for a topic.
-type readers struct{ index.Index }
-
-func (r *readers) committed(group string, commits []backend.Commit) { r.Committed(group, commits) }
 
 // eachReader calls fn for each topic of each group with offsets, including commits that are not synced yet.
 func eachReader(meta *kv.DB, fn func(topic uuid.UUID, group string)) error {
