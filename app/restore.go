@@ -36,15 +36,15 @@ func restoreCommand(ctx context.Context, flags *configFlags) *cobra.Command {
 		},
 		Long: "Create an embedded store in storage.dir from an archive of storage backup. With -, the\n" +
 			"archive comes from standard input. The command never changes an existing store, and can\n" +
-			"be repeated if it was interrupted. Use --fence-clients if the result replaces a store\n" +
-			"that clients have used since the backup.",
-		Example: "  kafka-gateway storage restore backup.tar --dry-run\n  kafka-gateway storage restore backup.tar --fence-clients --storage.dir restored",
+			"be repeated if it was interrupted. It fences the clients, which may have used the old\n" +
+			"store since the backup. Use --fence-clients=false only to move a store that was stopped.",
+		Example: "  kafka-gateway storage restore backup.tar --dry-run\n  kafka-gateway storage restore backup.tar --storage.dir restored",
 	}, func(p program, l loaded, args []string) error {
 		return p.restore(p.interruptible(ctx), l, args[0], own)
 	})
 	c.Flags().BoolVar(&own.dryRun, "dry-run", false, "only check that the archive is complete and unchanged, and warn of damaged records")
 	c.Flags().BoolVar(&own.strict, "strict", false, "with --dry-run, fail if records are damaged")
-	c.Flags().BoolVar(&own.fenceClients, "fence-clients", false, "fence transactional producers, return groups to their committed offsets, and skip schema IDs")
+	c.Flags().BoolVar(&own.fenceClients, "fence-clients", true, "fence transactional producers, return groups to their committed offsets, and skip schema IDs")
 	return c
 }
 
@@ -92,10 +92,10 @@ func (p program) restore(ctx context.Context, l loaded, file string, flags resto
 }
 
 const (
-	stepsWithoutFencing = "If this store replaces one that clients have used since the backup, restore it with --fence-clients instead."
+	stepsWithoutFencing = "If this store replaces one that clients have used since the backup, restore it again without --fence-clients=false."
 	stepsAfterFencing   = `Before you start the gateway on this store, stop whatever keeps its own state or offsets:
   - Stop Kafka Streams, Flink and Kafka Connect, and reset their state.
-  - Stop consumers that store offsets, assign partitions themselves, or use aiokafka.
+  - Stop consumers that store offsets, or assign partitions themselves.
 After the start:
   - Repeat later changes to users and ACLs, because old passwords and revoked ACLs are back.
   - Restart transactional producers, and librdkafka's idempotent ones.

@@ -46,8 +46,7 @@ func (r *Rewriter) add(to *kv.Batch, key, value []byte) {
 		}
 	case schema.KeyGroup:
 		// Drop the group's state, so that its members are unknown. They then rejoin, and fetch the restored offsets.
-		// But keep the state of a group without committed offsets, such as a share group. It would cease to exist,
-		// and GROUP_ID_NOT_FOUND is fatal to its members.
+		// But keep the state of a group without committed offsets, such as a share group, which would cease to exist.
 		if r.fence != nil && r.hasOffsets[string(key[1:])] {
 			return
 		}
