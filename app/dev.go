@@ -57,7 +57,7 @@ func (l loaded) devDefaults() []devmode.Default {
 		{Key: "groups.initial_rebalance_delay", Value: "200ms"}, // consumers that start together share the first generation
 		{Key: "groups.streams_initial_rebalance_delay", Value: "0"},
 		{Key: "groups.consumer_heartbeat_interval", Value: "500ms"}, // members get their partitions with a heartbeat
-		{Key: "groups.coordinator", Value: "durable"},
+		{Key: "storage.sync", Value: "false"},
 		{Key: "topics.accept_any_replication_factor", Value: "true"},
 		{Key: "admin.actions", Value: "true"},
 		{Key: "admin.listen", Value: l.Admin.Listen}, // only its port may change

@@ -26,7 +26,7 @@ func TestLiveBackup(t *testing.T) {
 	for _, policy := range []string{"delete", "compact"} {
 		t.Run(policy, func(t *testing.T) {
 			t.Parallel()
-			live := newBox(t, nil, embedded.DefaultConfig())
+			live := newBox(t, nil, withoutSync())
 			p := newTopic(live, "t", "cleanup.policy", policy, "segment.bytes", "1048576", "min.cleanable.dirty.ratio", "0")
 			rng := rand.New(rand.NewPCG(1, 1))
 			var keys []string // by offset
@@ -105,7 +105,7 @@ func copyOf(t *testing.T, like *box, parts ...map[string][]byte) *box {
 // A consumer must reach the end of a log whose last file is not in the copy.
 func TestReadToEndWithoutLastFile(t *testing.T) {
 	t.Parallel()
-	b := newBox(t, nil, embedded.DefaultConfig())
+	b := newBox(t, nil, withoutSync())
 	p := newTopic(b, "t", "segment.bytes", "1048576")
 	for range 2 {
 		require.NoError(t, appendOne(b.store, p, recordtest.Values(strings.Repeat("x", 600_000))).Err)
@@ -128,7 +128,7 @@ func TestReadToEndWithoutLastFile(t *testing.T) {
 // power failure leaves the same state: a log that ends below its start offset.
 func TestVerifyLogThatEndsBelowItsStart(t *testing.T) {
 	t.Parallel()
-	live := newBox(t, nil, embedded.DefaultConfig())
+	live := newBox(t, nil, withoutSync())
 	p := newTopic(live, "t")
 	require.NoError(t, appendOne(live.store, p, recordtest.Values("a")).Err)
 	topics := contents(t, live.fs, "/data/topics")

@@ -15,7 +15,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/iggykafka/gateway/core/backend"
-	"github.com/iggykafka/gateway/core/backend/embedded"
 	"github.com/iggykafka/gateway/core/backend/embedded/internal/disktest"
 	"github.com/iggykafka/gateway/core/backend/embedded/internal/volume"
 	"github.com/iggykafka/gateway/core/record/recordtest"
@@ -65,7 +64,7 @@ func topicWithSegments(b *box, name string, n int, configs ...string) backend.Pa
 
 func TestBackupOutlastsEveryKindOfDeletion(t *testing.T) {
 	t.Parallel()
-	live := newBox(t, nil, embedded.DefaultConfig())
+	live := newBox(t, nil, withoutSync())
 	expired := topicWithSegments(live, "expired", 3, "retention.ms", "1000")
 	compacted := topicWithSegments(live, "compacted", 3, "cleanup.policy", "compact", "min.cleanable.dirty.ratio", "0")
 	trimmed := topicWithSegments(live, "trimmed", 3)
@@ -96,10 +95,10 @@ func TestBackupOutlastsEveryKindOfDeletion(t *testing.T) {
 func TestBackupOutlastsRetentionInThousandsOfPartitions(t *testing.T) {
 	t.Parallel()
 	const partitions = 5000
-	cfg := embedded.DefaultConfig()
+	cfg := withoutSync()
 	cfg.Dir, cfg.RetentionInterval = "/data", time.Hour
 	live := newBox(t, memdisk.New(1<<30), cfg)
-	topic, err := live.store.CreateTopic(t.Context(), backend.NewTopic{Name: "t", Partitions: partitions})
+	topic, err := live.store.CreateTopic(t.Context(), backend.NewTopic{Name: "t", Partitions: partitions, Overrides: map[string]string{"retention.ms": "3600000"}})
 	require.NoError(t, err)
 	var all []backend.Partition
 	for index := range int32(partitions) {
@@ -114,7 +113,7 @@ func TestBackupOutlastsRetentionInThousandsOfPartitions(t *testing.T) {
 
 func TestBackupFailsBeyondItsDescriptors(t *testing.T) {
 	t.Parallel()
-	b := newBox(t, nil, embedded.DefaultConfig())
+	b := newBox(t, nil, withoutSync())
 	p := topicWithSegments(b, "t", 3)
 	_, err := backUpWhile(b, 2, func() { require.NoError(t, b.store.DeleteTopic(t.Context(), p.Topic)) })
 	require.ErrorContains(t, err, "more than 2 segments were deleted")

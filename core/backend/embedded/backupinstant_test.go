@@ -15,7 +15,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/iggykafka/gateway/core/backend"
-	"github.com/iggykafka/gateway/core/backend/embedded"
 	"github.com/iggykafka/gateway/core/record/recordtest"
 )
 
@@ -134,7 +133,7 @@ func TestBackupsAtRandomMomentsAreEachOneInstant(t *testing.T) {
 	for seed := range uint64(4) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			random := rand.New(rand.NewPCG(seed, 0))
-			cfg := embedded.DefaultConfig()
+			cfg := withoutSync()
 			cfg.Sync = seed%2 == 1
 			live := newBox(t, nil, cfg)
 			c := newChain(live, random, writes)

@@ -22,7 +22,7 @@ import (
 // directory's can be too long for a socket.
 func boxWithSocket(t *testing.T, dir string) (*box, *observer.ObservedLogs) {
 	core, logs := observer.New(zap.InfoLevel)
-	b := &box{TB: t, cfg: embedded.DefaultConfig(), opts: embedded.Options{BackupFiles: 16, Log: zap.New(core)}}
+	b := &box{TB: t, cfg: withoutSync(), opts: embedded.Options{BackupFiles: 16, Log: zap.New(core)}}
 	b.cfg.Dir = dir
 	b.open()
 	t.Cleanup(b.close)

@@ -30,7 +30,7 @@ func reportCPU(b *testing.B, began time.Duration, bytes int64) {
 }
 
 func benchStore(b *testing.B, sync bool) *embedded.Store {
-	cfg := embedded.DefaultConfig()
+	cfg := withoutSync()
 	cfg.Dir, cfg.Sync = b.TempDir(), sync
 	return newBox(b, vfs.Default, cfg).store
 }

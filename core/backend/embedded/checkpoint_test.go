@@ -6,7 +6,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/iggykafka/gateway/core/backend"
-	"github.com/iggykafka/gateway/core/backend/embedded"
 	"github.com/iggykafka/gateway/core/record/recordtest"
 )
 
@@ -14,7 +13,7 @@ import (
 func TestLargeCheckpointIsComplete(t *testing.T) {
 	t.Parallel()
 	const partitions, producers = 6, 4500
-	b := newBox(t, nil, embedded.DefaultConfig())
+	b := newBox(t, nil, withoutSync())
 	topic, err := b.store.CreateTopic(t.Context(), backend.NewTopic{Name: "t", Partitions: partitions})
 	require.NoError(t, err)
 	for i := range int32(partitions) {

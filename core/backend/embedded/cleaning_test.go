@@ -12,7 +12,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/iggykafka/gateway/core/backend"
-	"github.com/iggykafka/gateway/core/backend/embedded"
 	"github.com/iggykafka/gateway/core/record"
 	"github.com/iggykafka/gateway/internal/util/lists"
 )
@@ -20,7 +19,7 @@ import (
 // The marker at the end of its segment leaves an empty batch, so that readers get to the next one.
 func TestCleanerDropsAMarkerAtItsHorizon(t *testing.T) {
 	t.Parallel()
-	b, at, p := newCompactBox(t, embedded.DefaultConfig(), "delete.retention.ms", "10000", "segment.bytes", "1048576")
+	b, at, p := newCompactBox(t, withoutSync(), "delete.retention.ms", "10000", "segment.bytes", "1048576")
 	mark(b, p, 7, 0, commitMarker)
 	mark(b, p, 8, 0, commitMarker)
 	compact := func() []int32 {
@@ -87,7 +86,7 @@ func TestCleanerLeavesTheLargestTimestampInAnySegment(t *testing.T) {
 
 func TestCleanerKeepsAMarkerThatItCannotDecode(t *testing.T) {
 	t.Parallel()
-	b, at, p := newCompactBox(t, embedded.DefaultConfig())
+	b, at, p := newCompactBox(t, withoutSync())
 	mark(b, p, 7, 0, commitMarker)
 	at.add(48 * time.Hour)
 	put(b, p, pairs(at.ms(), "active=1"))

@@ -102,7 +102,7 @@ func left(t testing.TB, s *embedded.Store, p backend.Partition) (all []string) {
 // unchanged.
 func TestCompactKeepsTheLatest(t *testing.T) {
 	t.Parallel()
-	b, at, p := newCompactBox(t, embedded.DefaultConfig())
+	b, at, p := newCompactBox(t, withoutSync())
 	put(b, p, pairs(at.ms(), "a=1", "b=1", "a=2"))
 	put(b, p, pairs(at.ms(), "c=1").Compressed(record.Zstd))
 	roll(at)
@@ -143,7 +143,7 @@ func TestCompactKeepsTheLatest(t *testing.T) {
 // readers can advance past it.
 func TestCompactEmptySegment(t *testing.T) {
 	t.Parallel()
-	b, at, p := newCompactBox(t, embedded.DefaultConfig(), "segment.bytes", "1048576")
+	b, at, p := newCompactBox(t, withoutSync(), "segment.bytes", "1048576")
 	large := strings.Repeat("x", 600_000)
 	for range 2 {
 		put(b, p, pairs(at.ms(), "a="+large, "a=1"))
@@ -185,7 +185,7 @@ func TestCompactEmptySegment(t *testing.T) {
 // records.
 func TestCompactTombstones(t *testing.T) {
 	t.Parallel()
-	b, at, p := newCompactBox(t, embedded.DefaultConfig(), "delete.retention.ms", "60000")
+	b, at, p := newCompactBox(t, withoutSync(), "delete.retention.ms", "60000")
 	put(b, p, pairs(at.ms(), "a=1", "b=1"))
 	put(b, p, pairs(at.ms(), "a"))
 	at.add(time.Hour)
@@ -220,7 +220,7 @@ func TestCompactTombstones(t *testing.T) {
 // A delete horizon that a producer sets in its batch is ignored.
 func TestCompactForeignHorizon(t *testing.T) {
 	t.Parallel()
-	b, at, p := newCompactBox(t, embedded.DefaultConfig())
+	b, at, p := newCompactBox(t, withoutSync())
 	batch := pairs(1000, "a")
 	batch.Attributes = 0x40
 	put(b, p, batch)
@@ -237,7 +237,7 @@ func TestCompactForeignHorizon(t *testing.T) {
 // after them.
 func TestCompactMinLag(t *testing.T) {
 	t.Parallel()
-	b, at, p := newCompactBox(t, embedded.DefaultConfig(), "min.compaction.lag.ms", "10000")
+	b, at, p := newCompactBox(t, withoutSync(), "min.compaction.lag.ms", "10000")
 	put(b, p, pairs(at.ms(), "a=1", "a=2"))
 	at.add(5 * time.Second)
 	put(b, p, pairs(at.ms(), "a=3", "a=4"))
@@ -257,7 +257,7 @@ func TestCompactMinLag(t *testing.T) {
 // compaction.
 func TestCompactTimesAhead(t *testing.T) {
 	t.Parallel()
-	b, at, p := newCompactBox(t, embedded.DefaultConfig())
+	b, at, p := newCompactBox(t, withoutSync())
 	put(b, p, pairs(at.ms()+3_000_000, "a=1", "a=2"))
 	roll(at)
 	put(b, p, pairs(at.ms(), "x=1"))
@@ -269,7 +269,7 @@ func TestCompactTimesAhead(t *testing.T) {
 // max.compaction.lag.ms, which also rolls an idle segment.
 func TestCompactRatioAndMaxLag(t *testing.T) {
 	t.Parallel()
-	b, at, p := newCompactBox(t, embedded.DefaultConfig(), "min.cleanable.dirty.ratio", "0.5", "segment.ms", "3600000",
+	b, at, p := newCompactBox(t, withoutSync(), "min.cleanable.dirty.ratio", "0.5", "segment.ms", "3600000",
 		"max.compaction.lag.ms", "600000")
 	put(b, p, pairs(at.ms(), "a=1", "b="+strings.Repeat("x", 1000)))
 	put(b, p, pairs(at.ms(), "a=2"))
@@ -292,7 +292,7 @@ func TestCompactRatioAndMaxLag(t *testing.T) {
 // Kafka.
 func TestCompactProducers(t *testing.T) {
 	t.Parallel()
-	b, at, p := newCompactBox(t, embedded.DefaultConfig())
+	b, at, p := newCompactBox(t, withoutSync())
 	put(b, p, pairs(at.ms(), "a=1").From(1, 0, 0))
 	put(b, p, pairs(at.ms(), "a=2", "b=1").From(1, 0, 1))
 	put(b, p, pairs(at.ms(), "a=3").From(2, 0, 0))
@@ -321,7 +321,7 @@ func TestCompactProducers(t *testing.T) {
 func TestCompactAndDelete(t *testing.T) {
 	t.Parallel()
 	for policy, start := range map[string]int64{"compact,delete": 4, "compact": 0} {
-		b, at, p := newCompactBox(t, embedded.DefaultConfig(), "cleanup.policy", policy, "retention.ms", "3600000")
+		b, at, p := newCompactBox(t, withoutSync(), "cleanup.policy", policy, "retention.ms", "3600000")
 		put(b, p, pairs(at.ms(), "a=1", "b=1"))
 		roll(at)
 		put(b, p, pairs(at.ms(), "a=2", "c=1"))
@@ -343,7 +343,7 @@ func TestCompactAndDelete(t *testing.T) {
 // of its key.
 func TestCompactBehindTheLogStart(t *testing.T) {
 	t.Parallel()
-	b, at, p := newCompactBox(t, embedded.DefaultConfig())
+	b, at, p := newCompactBox(t, withoutSync())
 	put(b, p, pairs(at.ms(), "a=1", "b=1", "c=1", "b=2"))
 	roll(at)
 	put(b, p, pairs(at.ms(), "x=1"))
@@ -367,7 +367,7 @@ func TestCompactBehindTheLogStart(t *testing.T) {
 // none.
 func TestCompactInSteps(t *testing.T) {
 	t.Parallel()
-	cfg := embedded.DefaultConfig()
+	cfg := withoutSync()
 	cfg.Compaction.Memory = 64 << 10 // 1,024 keys
 	b, at, p := newCompactBox(t, cfg)
 	const keys, rounds = 2500, 3
@@ -392,7 +392,7 @@ func TestCompactInSteps(t *testing.T) {
 // it. Other partitions are still compacted.
 func TestCompactDamage(t *testing.T) {
 	t.Parallel()
-	b, at, p := newCompactBox(t, embedded.DefaultConfig())
+	b, at, p := newCompactBox(t, withoutSync())
 	logs := watchLog(b)
 	b.reopen()
 	other := newTopic(b, "other", "cleanup.policy", "compact", "min.cleanable.dirty.ratio", "0", "segment.ms", "1000")
@@ -422,7 +422,7 @@ func TestCompactDamage(t *testing.T) {
 // in memory.
 func TestCompactBomb(t *testing.T) {
 	t.Parallel()
-	cfg := embedded.DefaultConfig()
+	cfg := withoutSync()
 	cfg.Compaction.Memory = 64 << 10
 	b, at, p := newCompactBox(t, cfg)
 	logs := watchLog(b)
@@ -439,7 +439,7 @@ func TestCompactBomb(t *testing.T) {
 
 func TestCompactionConfig(t *testing.T) {
 	t.Parallel()
-	cfg := embedded.DefaultConfig()
+	cfg := withoutSync()
 	require.NoError(t, cfg.Validate())
 	cfg.Compaction = embedded.Compaction{Interval: time.Millisecond, Memory: 1, Rate: -1}
 	require.EqualError(t, cfg.Validate(), "storage.compaction.interval: must be at least 100ms\n"+

@@ -52,7 +52,7 @@ func TestCompactCutShort(t *testing.T) {
 	for _, sync := range []bool{false, true} {
 		t.Run(fmt.Sprint("sync=", sync), func(t *testing.T) {
 			t.Parallel()
-			cfg := embedded.DefaultConfig()
+			cfg := withoutSync()
 			cfg.Sync = sync
 			b, at, p := newCompactBox(t, cfg, "delete.retention.ms", "1000", "segment.bytes", "1048576")
 			b.close()
@@ -154,7 +154,7 @@ func noOrphans(b *box, p backend.Partition) {
 // each key a value at least as new as when they began.
 func TestCompactUnderReaders(t *testing.T) {
 	t.Parallel()
-	cfg := embedded.DefaultConfig()
+	cfg := withoutSync()
 	cfg.OpenFiles, cfg.Compaction.Rate = 16, 0
 	b := newBox(t, nil, cfg)
 	p := newTopic(b, "t", "cleanup.policy", "compact", "min.cleanable.dirty.ratio", "0", "segment.ms", "1", "delete.retention.ms", "0")

@@ -35,7 +35,7 @@ func startSlowly(t *testing.T, b *box) backend.Partition {
 func TestCompactionIsInterrupted(t *testing.T) {
 	t.Parallel()
 	for _, remove := range []bool{false, true} {
-		b := newBox(t, nil, embedded.DefaultConfig())
+		b := newBox(t, nil, withoutSync())
 		b.close()
 		logs := watchLog(b)
 		p := startSlowly(t, b)
@@ -75,7 +75,7 @@ func TestCompactsByItself(t *testing.T) {
 // Kafka's cleaner removes them too.
 func TestCompactWithoutKeys(t *testing.T) {
 	t.Parallel()
-	b, at, p := newCompactBox(t, embedded.DefaultConfig(), "cleanup.policy", "delete")
+	b, at, p := newCompactBox(t, withoutSync(), "cleanup.policy", "delete")
 	put(b, p, recordtest.Values("x", "y").At(at.ms()))
 	put(b, p, pairs(at.ms(), "a=1", "a=2"))
 	roll(at)
@@ -90,7 +90,7 @@ func TestCompactWithoutKeys(t *testing.T) {
 // A segment with very many index entries is replaced like any other.
 func TestCompactLargeSegments(t *testing.T) {
 	t.Parallel()
-	cfg := embedded.DefaultConfig()
+	cfg := withoutSync()
 	cfg.Compaction.Rate = 0
 	b, at, p := newCompactBox(t, cfg)
 	const n = 150

@@ -8,7 +8,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/iggykafka/gateway/core/backend/embedded"
 	"github.com/iggykafka/gateway/core/record"
 )
 
@@ -19,7 +18,7 @@ import (
 // after the horizon and with new records, removed the tombstones.
 func TestCompactAsKafka(t *testing.T) {
 	t.Parallel()
-	b, at, p := newCompactBox(t, embedded.DefaultConfig(), "delete.retention.ms", "3000", "min.cleanable.dirty.ratio", "0.01")
+	b, at, p := newCompactBox(t, withoutSync(), "delete.retention.ms", "3000", "min.cleanable.dirty.ratio", "0.01")
 	var sequence [3]int32
 	send := func(producer int, codec record.Codec, texts ...string) {
 		batch := pairs(at.ms(), texts...).Compressed(codec).From(int64(producer), 0, sequence[producer])

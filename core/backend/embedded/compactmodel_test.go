@@ -11,7 +11,6 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/iggykafka/gateway/core/backend"
-	"github.com/iggykafka/gateway/core/backend/embedded"
 	"github.com/iggykafka/gateway/core/record"
 	"github.com/iggykafka/gateway/core/record/recordtest"
 )
@@ -67,7 +66,7 @@ type compactModel struct {
 }
 
 func newCompactModel(t *testing.T, rt *rapid.T) *compactModel {
-	cfg := embedded.DefaultConfig()
+	cfg := withoutSync()
 	cfg.Sync = rapid.Bool().Draw(rt, "sync")
 	cfg.OpenFiles, cfg.Compaction.Rate = 16, 0
 	m := &compactModel{keys: 1000, producer: drawProducer(rt)}

@@ -9,8 +9,6 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 	"github.com/stretchr/testify/require"
-
-	"github.com/iggykafka/gateway/core/backend/embedded"
 )
 
 // One pass covers more keys than its table holds, up to a limit.
@@ -25,7 +23,7 @@ func TestPassHasSeveralTablesOfKeys(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			b, at, p := newCompactBox(t, embedded.DefaultConfig())
+			b, at, p := newCompactBox(t, withoutSync())
 			b.store.LimitKeys(1) // which gives 128 marks
 			mark(b, p, 7, 0, commitMarker)
 			for key := range c.keys {
@@ -43,7 +41,7 @@ func TestPassHasSeveralTablesOfKeys(t *testing.T) {
 
 func TestEarlierTablesRemoveFromEverySegment(t *testing.T) {
 	t.Parallel()
-	b, at, p := newCompactBox(t, embedded.DefaultConfig())
+	b, at, p := newCompactBox(t, withoutSync())
 	put(b, p, pairs(at.ms(), "a=old", "b=old", "c=old"))
 	compactAll(b, at, p)
 	b.store.LimitKeys(1)

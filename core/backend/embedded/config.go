@@ -2,10 +2,12 @@ package embedded
 
 import (
 	"cmp"
+	"crypto/rand"
 	"errors"
 	"fmt"
 	"os"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
@@ -37,9 +39,9 @@ type Config struct {
 	// starts a new cluster. With true, only the command "storage init" does that.
 	MustExist bool `koanf:"must_exist"`
 	// Sync flushes every write to disk before acknowledging it, so that it survives a
-	// power failure (default false). With false, acknowledged data survives a crash of
-	// the process and the operating system decides when to flush it, as with a Kafka
-	// broker.
+	// power failure (default true; false with dev). With false, acknowledged data survives
+	// a crash of the process and the operating system decides when to flush it, as with a
+	// Kafka broker. A store in memory ignores it.
 	Sync bool `koanf:"sync"`
 	// SizeLimit is the size of all topics together above which the oldest records are
 	// deleted early, as in 100GiB, or as a share of the volume, as in 80% (default "": no
@@ -57,7 +59,7 @@ type Config struct {
 
 // DefaultConfig returns the defaults.
 func DefaultConfig() Config {
-	return Config{Dir: "./data", OpenFiles: 1000, RetentionInterval: 5 * time.Minute, Compaction: defaultCompaction()}
+	return Config{Dir: "./data", Sync: true, OpenFiles: 1000, RetentionInterval: 5 * time.Minute, Compaction: defaultCompaction()}
 }
 
 // Validate reports every invalid value, with the full name of its key.
@@ -167,11 +169,14 @@ func (c Compaction) validate() error {
 	return errors.Join(errs...)
 }
 
-// bootID returns the operating system's boot ID, or "" if it has none.
+// bootID returns the operating system's boot ID, or the ID of this process if it has none.
 func bootID() string {
 	id, err := os.ReadFile("/proc/sys/kernel/random/boot_id")
 	if err != nil {
-		return ""
+		return processID()
 	}
 	return strings.TrimSpace(string(id))
 }
+
+// processID stands in for the boot ID on a system that has none. No other process has the same.
+var processID = sync.OnceValue(rand.Text)

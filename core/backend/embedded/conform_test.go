@@ -101,7 +101,7 @@ func TestConform(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			backendtest.Conform(t, func(t testing.TB) backendtest.Setup {
-				cfg := embedded.DefaultConfig()
+				cfg := withoutSync()
 				cfg.Sync = sync
 				b := newBox(t, nil, cfg)
 				return setup(b)
@@ -111,7 +111,7 @@ func TestConform(t *testing.T) {
 	t.Run("on disk", func(t *testing.T) {
 		t.Parallel()
 		backendtest.Conform(t, func(t testing.TB) backendtest.Setup {
-			cfg := embedded.DefaultConfig()
+			cfg := withoutSync()
 			cfg.Dir = t.TempDir()
 			s := setup(newBox(t, vfs.Default, cfg))
 			s.Crash, s.Backup = nil, nil // another test kills processes

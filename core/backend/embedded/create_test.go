@@ -12,7 +12,7 @@ import (
 
 // strictBox returns a box whose store must exist, on a file system with only these directories.
 func strictBox(t *testing.T, dirs ...string) *box {
-	b := &box{TB: t, fs: vfs.NewCrashableMem(), cfg: embedded.DefaultConfig()}
+	b := &box{TB: t, fs: vfs.NewCrashableMem(), cfg: withoutSync()}
 	b.cfg.Dir, b.cfg.MustExist = "/volume/data", true
 	for _, dir := range dirs {
 		require.NoError(t, b.fs.MkdirAll(dir, 0o700))

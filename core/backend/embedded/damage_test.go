@@ -72,7 +72,7 @@ func crashWith(b *box, name string, change func([]byte) []byte) {
 func TestTornTail(t *testing.T) {
 	t.Parallel()
 	for _, cut := range []int{1, 60, 70} {
-		b := newBox(t, nil, embedded.DefaultConfig())
+		b := newBox(t, nil, withoutSync())
 		p := fill(b)
 		logs := watchLog(b)
 		crashWith(b, segmentPath(b, p, "0"), func(bytes []byte) []byte { return bytes[:len(bytes)-cut] })
@@ -92,7 +92,7 @@ func TestTornTail(t *testing.T) {
 
 func TestTornFirstBatch(t *testing.T) {
 	t.Parallel()
-	b := newBox(t, nil, embedded.DefaultConfig())
+	b := newBox(t, nil, withoutSync())
 	p := newTopic(b, "t")
 	require.NoError(t, appendOne(b.store, p, recordtest.Values("lost")).Err)
 	name := segmentPath(b, p, "0")
@@ -119,7 +119,7 @@ func TestMissingFile(t *testing.T) {
 }
 
 func missingFile(t *testing.T, base string, left []int64, crash bool) {
-	b := newBox(t, nil, embedded.DefaultConfig())
+	b := newBox(t, nil, withoutSync())
 	p := newTopic(b, "t", "segment.bytes", "1048576")
 	big := recordtest.Values(strings.Repeat("x", 600_000))
 	for range 3 {
@@ -154,7 +154,7 @@ func missingFile(t *testing.T, base string, left []int64, crash bool) {
 // A file that the gateway may not read takes its partition offline.
 func TestUnreadableFile(t *testing.T) {
 	t.Parallel()
-	b := newBox(t, nil, embedded.DefaultConfig())
+	b := newBox(t, nil, withoutSync())
 	p, other := fill(b), newTopic(b, "other")
 	require.NoError(t, appendOne(b.store, other, recordtest.Values("fine")).Err)
 	mem := crashed(b.fs.(*vfs.MemFS), 100, 1)
@@ -175,7 +175,7 @@ func TestUnreadableFile(t *testing.T) {
 
 func TestSecondOwner(t *testing.T) {
 	t.Parallel()
-	cfg := embedded.DefaultConfig()
+	cfg := withoutSync()
 	cfg.Dir = t.TempDir()
 	for name, files := range map[string]vfs.FS{"on disk": vfs.Default, "in memory": vfs.NewMem()} {
 		b := newBox(t, files, cfg)
@@ -264,7 +264,7 @@ func TestStartErrors(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			b := newBox(t, nil, embedded.DefaultConfig())
+			b := newBox(t, nil, withoutSync())
 			p := fill(b)
 			b.reopen()
 			b.reopen()
@@ -293,7 +293,7 @@ func TestStartErrors(t *testing.T) {
 // that the rest names. The store detects that before anything is deleted.
 func TestManifestBreaksOff(t *testing.T) {
 	t.Parallel()
-	b := newBox(t, nil, embedded.DefaultConfig())
+	b := newBox(t, nil, withoutSync())
 	p := fill(b)
 	// Commit until the first write-ahead log has been flushed to a table and
 	// reused.
@@ -327,7 +327,7 @@ func TestManifestBreaksOff(t *testing.T) {
 
 func TestDirIsFile(t *testing.T) {
 	t.Parallel()
-	cfg := embedded.DefaultConfig()
+	cfg := withoutSync()
 	cfg.Dir = path.Join(t.TempDir(), "data")
 	f, err := vfs.Default.Create(cfg.Dir, vfs.WriteCategoryUnspecified)
 	require.NoError(t, err)
@@ -348,7 +348,7 @@ func TestConfigFaults(t *testing.T) {
 // file and serves what is left.
 func TestCutAfterCleanStop(t *testing.T) {
 	t.Parallel()
-	b := newBox(t, nil, embedded.DefaultConfig())
+	b := newBox(t, nil, withoutSync())
 	p := fill(b)
 	name := segmentPath(b, p, "0")
 	b.close()

@@ -22,7 +22,7 @@ import (
 // These tests need the operating system's file system.
 
 func boxIn(t *testing.T, dir string) *box {
-	cfg := embedded.DefaultConfig()
+	cfg := withoutSync()
 	cfg.Dir = dir
 	return newBox(t, vfs.Default, cfg)
 }

@@ -15,7 +15,6 @@ import (
 	"go.uber.org/zap/zaptest/observer"
 
 	"github.com/iggykafka/gateway/core/backend"
-	"github.com/iggykafka/gateway/core/backend/embedded"
 	"github.com/iggykafka/gateway/core/record/recordtest"
 )
 
@@ -76,7 +75,7 @@ func TestDiskFull(t *testing.T) {
 	t.Parallel()
 	var full atomic.Bool
 	mem := vfs.NewCrashableMem()
-	cfg := embedded.DefaultConfig()
+	cfg := withoutSync()
 	cfg.Dir = "/data"
 	b := newBox(t, shortFS{mem, &full}, cfg)
 	p := newTopic(b, "t", "retention.ms", "-1")
@@ -114,7 +113,7 @@ func TestDiskFull(t *testing.T) {
 // not survive a full disk.
 func TestLowDisk(t *testing.T) {
 	t.Parallel()
-	b := newBox(t, nil, embedded.DefaultConfig())
+	b := newBox(t, nil, withoutSync())
 	p := newTopic(b, "t")
 	mem := b.fs.(*vfs.MemFS)
 	mem.TestingSetDiskUsage(vfs.DiskUsage{AvailBytes: 1 << 20, TotalBytes: 1 << 40})
@@ -141,7 +140,7 @@ func TestMetadataRetries(t *testing.T) {
 		}
 		return syscall.ENOSPC
 	})}
-	cfg := embedded.DefaultConfig()
+	cfg := withoutSync()
 	cfg.Dir = "/data"
 	b := newBox(t, errorfs.Wrap(vfs.NewCrashableMem(), bad), cfg)
 	b.close()
@@ -172,7 +171,7 @@ func TestSyncFails(t *testing.T) {
 	t.Parallel()
 	bad := badDisk(".log", syscall.EIO, errorfs.OpFileSyncData, errorfs.OpFileSync)
 	mem := vfs.NewCrashableMem()
-	cfg := embedded.DefaultConfig()
+	cfg := withoutSync()
 	cfg.Dir, cfg.Sync = "/data", true
 	b := newBox(t, errorfs.Wrap(mem, bad), cfg)
 	p, other := newTopic(b, "t"), newTopic(b, "other")
@@ -202,7 +201,7 @@ func TestMetadataFails(t *testing.T) {
 			t.Parallel()
 			bad := badDisk(".log", syscall.ENOSPC, kinds...)
 			mem := vfs.NewCrashableMem()
-			cfg := embedded.DefaultConfig()
+			cfg := withoutSync()
 			cfg.Dir = "/data"
 			b := newBox(t, errorfs.Wrap(mem, bad), cfg)
 			p, ctx := newTopic(b, "t"), t.Context()
@@ -244,7 +243,7 @@ func TestMetadataFails(t *testing.T) {
 // the unlinked files are acknowledged.
 func TestDirRemoved(t *testing.T) {
 	t.Parallel()
-	b := newBox(t, nil, embedded.DefaultConfig())
+	b := newBox(t, nil, withoutSync())
 	b.close()
 	logs := watchLog(b)
 	b.open()
@@ -266,7 +265,7 @@ func TestDirRemoved(t *testing.T) {
 // Segment files are opened on demand and closed again.
 func TestManyPartitions(t *testing.T) {
 	t.Parallel()
-	cfg := embedded.DefaultConfig()
+	cfg := withoutSync()
 	cfg.OpenFiles = 16
 	b := newBox(t, nil, cfg)
 	topic, err := b.store.CreateTopic(t.Context(), backend.NewTopic{Name: "t", Partitions: 300})
@@ -288,7 +287,7 @@ func TestManyPartitions(t *testing.T) {
 // it is created.
 func TestPartitionsAreBounded(t *testing.T) {
 	t.Parallel()
-	b := newBox(t, nil, embedded.DefaultConfig())
+	b := newBox(t, nil, withoutSync())
 	ctx := t.Context()
 	_, err := b.store.CreateTopic(ctx, backend.NewTopic{Name: "t", Partitions: 1 << 30})
 	require.ErrorIs(t, err, backend.ErrTooManyTopics)
@@ -308,7 +307,7 @@ func TestPartitionsAreBounded(t *testing.T) {
 // are logged once.
 func TestDamageWhileRunning(t *testing.T) {
 	t.Parallel()
-	b := newBox(t, nil, embedded.DefaultConfig())
+	b := newBox(t, nil, withoutSync())
 	p := fill(b)
 	b.close()
 	logs := watchLog(b)
@@ -333,7 +332,7 @@ func TestLeftFiles(t *testing.T) {
 	t.Parallel()
 	bad := badDisk("", syscall.EBUSY, errorfs.OpRemoveAll, errorfs.OpRemove)
 	mem := vfs.NewCrashableMem()
-	cfg := embedded.DefaultConfig()
+	cfg := withoutSync()
 	cfg.Dir = "/data"
 	b := newBox(t, errorfs.Wrap(mem, bad), cfg)
 	b.close()

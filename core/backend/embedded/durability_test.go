@@ -273,7 +273,7 @@ func (m *machine) inspect() vfs.FS { return m.disk.Attach(func(errorfs.Op) error
 
 // start starts the store, often after attempts that meet a fault.
 func (m *machine) start() {
-	cfg := embedded.DefaultConfig()
+	cfg := withoutSync()
 	cfg.Dir = "/data"
 	cfg.Sync = m.sync
 	cfg.OpenFiles = embedded.MinOpenFiles

@@ -10,7 +10,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/iggykafka/gateway/core/backend"
-	"github.com/iggykafka/gateway/core/backend/embedded"
 	"github.com/iggykafka/gateway/core/record/recordtest"
 	"github.com/iggykafka/gateway/internal/replication/mirror"
 )
@@ -36,7 +35,7 @@ func epochEnd(b *box, p backend.Partition, epoch int32) backend.EpochEnd {
 // The clock is before 2025, so the epochs count up from the stored one.
 func TestEpochAfterLostTail(t *testing.T) {
 	t.Parallel()
-	b, _, p := newCompactBox(t, embedded.DefaultConfig(), "cleanup.policy", "delete")
+	b, _, p := newCompactBox(t, withoutSync(), "cleanup.policy", "delete")
 	put(b, p, recordtest.Values("a", "b"))
 	b.reopen()
 	put(b, p, recordtest.Values("lost", "lost"))
@@ -52,7 +51,7 @@ func TestEpochAfterLostTail(t *testing.T) {
 // A consumer that read records which compaction then removed has lost nothing.
 func TestEpochEndsAfterCompaction(t *testing.T) {
 	t.Parallel()
-	b, at, p := newCompactBox(t, embedded.DefaultConfig())
+	b, at, p := newCompactBox(t, withoutSync())
 	for _, run := range [][]string{{"a=1", "b=1"}, {"b=2", "b=3", "c=1"}, {"d=1"}} {
 		for _, text := range run {
 			put(b, p, pairs(at.ms(), text))
@@ -71,7 +70,7 @@ func TestEpochEndsAfterCompaction(t *testing.T) {
 // Consumers validate their position after a restart, before they read anything.
 func TestEpochEndBesideDamage(t *testing.T) {
 	t.Parallel()
-	b, _, p := newCompactBox(t, embedded.DefaultConfig(), "cleanup.policy", "delete")
+	b, _, p := newCompactBox(t, withoutSync(), "cleanup.policy", "delete")
 	batch := recordtest.Values("v")
 	put(b, p, batch)
 	put(b, p, batch)
@@ -88,7 +87,7 @@ func TestEpochEndBesideDamage(t *testing.T) {
 // A restore can undo the creation of partitions that clients know in a later epoch.
 func TestAddedPartitionsShareTheEpoch(t *testing.T) {
 	t.Parallel()
-	b, _, p := newCompactBox(t, embedded.DefaultConfig())
+	b, _, p := newCompactBox(t, withoutSync())
 	b.reopen()
 	require.NoError(t, b.store.GrowTopic(t.Context(), p.Topic, 2))
 	p.Index = 1

@@ -114,7 +114,7 @@ func (w *faultWorld) planFault(within int) {
 func (w *faultWorld) start() {
 	catalog, err := topicconfig.NewCatalog(nil)
 	require.NoError(w, err)
-	cfg := embedded.DefaultConfig()
+	cfg := withoutSync()
 	cfg.Dir = "/data"
 	cfg.Sync = w.sync
 	cfg.Compaction.Interval = time.Hour

@@ -34,7 +34,7 @@ func newFlushDisk(t *testing.T, kind errorfs.OpKind, err error) *flushDisk {
 		d.failures.Add(1)
 		return err
 	})
-	cfg := embedded.DefaultConfig()
+	cfg := withoutSync()
 	cfg.Dir, cfg.OpenFiles = "/data", embedded.MinOpenFiles
 	d.box = newBox(t, errorfs.Wrap(d.mem, &d.Toggle), cfg)
 	return d
@@ -109,7 +109,7 @@ func TestAppendSignalsOnlyBeforeItWaitsForTheDisk(t *testing.T) {
 		{false, []string{"flush.messages", "2"}, []bool{false, true, false}},
 		{true, nil, []bool{true, true, true}},
 	} {
-		cfg := embedded.DefaultConfig()
+		cfg := withoutSync()
 		cfg.Sync = test.sync
 		b := newBox(t, nil, cfg)
 		p, signaled := newTopic(b, "t", test.configs...), make([]bool, len(test.want))

@@ -17,7 +17,7 @@ import (
 )
 
 func boxOn(t testing.TB, files vfs.FS) *box {
-	cfg := embedded.DefaultConfig()
+	cfg := withoutSync()
 	cfg.Dir = "/data"
 	return newBox(t, files, cfg)
 }

@@ -11,7 +11,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/iggykafka/gateway/core/backend"
-	"github.com/iggykafka/gateway/core/backend/embedded"
 	"github.com/iggykafka/gateway/core/record/recordtest"
 )
 
@@ -38,7 +37,7 @@ func TestGroupCommit(t *testing.T) {
 		}
 		return nil
 	})
-	cfg := embedded.DefaultConfig()
+	cfg := withoutSync()
 	cfg.Dir, cfg.Sync = "/data", true
 	b := newBox(t, errorfs.Wrap(vfs.NewCrashableMem(), hook), cfg)
 	p := newTopic(b, "t")

@@ -11,7 +11,6 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/iggykafka/gateway/core/backend"
-	"github.com/iggykafka/gateway/core/backend/embedded"
 )
 
 // Groups are listed in name order from any starting point, whatever their
@@ -21,7 +20,7 @@ func TestGroupsInOrder(t *testing.T) {
 	name := rapid.OneOf(rapid.StringOfN(rapid.SampledFrom([]rune("ab\x00")), 0, 4, -1), rapid.StringN(0, 30, -1),
 		rapid.Map(rapid.SliceOfN(rapid.SampledFrom([]byte{0, 1, 0xfe, 0xff}), 0, 3), func(b []byte) string { return string(b) }))
 	rapid.Check(t, func(rt *rapid.T) {
-		b := newBox(t, nil, embedded.DefaultConfig())
+		b := newBox(t, nil, withoutSync())
 		defer b.close()
 		p := newTopic(b, "t")
 		var want []string
@@ -49,7 +48,7 @@ func TestGroupsInOrder(t *testing.T) {
 // Large states are read in several pages.
 func TestGroupsInPages(t *testing.T) {
 	t.Parallel()
-	b := newBox(t, nil, embedded.DefaultConfig())
+	b := newBox(t, nil, withoutSync())
 	for i := range 12 {
 		require.NoError(t, b.store.SaveGroup(t.Context(), fmt.Sprintf("g%02d", i), make([]byte, 300_000)))
 	}
@@ -69,7 +68,7 @@ func TestGroupsInPages(t *testing.T) {
 // Iterating over the groups does not block Close, and then fails with an error.
 func TestGroupsWhileTheStoreCloses(t *testing.T) {
 	t.Parallel()
-	b := newBox(t, nil, embedded.DefaultConfig())
+	b := newBox(t, nil, withoutSync())
 	s := b.store
 	require.NoError(t, s.SaveGroup(t.Context(), "g", []byte("x")))
 	err := s.EachGroup(t.Context(), func(string, []byte) error {
@@ -82,11 +81,11 @@ func TestGroupsWhileTheStoreCloses(t *testing.T) {
 
 func TestLogDir(t *testing.T) {
 	t.Parallel()
-	dir, err := newBox(t, nil, embedded.DefaultConfig()).store.LogDir(t.Context())
+	dir, err := newBox(t, nil, withoutSync()).store.LogDir(t.Context())
 	require.NoError(t, err)
 	require.Equal(t, backend.LogDir{Path: "memory", Total: -1, Usable: -1}, dir)
 
-	cfg := embedded.DefaultConfig()
+	cfg := withoutSync()
 	cfg.Dir = t.TempDir()
 	dir, err = newBox(t, vfs.Default, cfg).store.LogDir(t.Context())
 	require.NoError(t, err)

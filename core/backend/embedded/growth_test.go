@@ -16,7 +16,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/iggykafka/gateway/core/backend"
-	"github.com/iggykafka/gateway/core/backend/embedded"
 	"github.com/iggykafka/gateway/core/record/recordtest"
 	"github.com/iggykafka/gateway/core/security"
 	"github.com/iggykafka/gateway/internal/test/alloctest"
@@ -135,7 +134,7 @@ type grower struct {
 }
 
 func newGrower(t *testing.T) *grower {
-	g := &grower{box: &box{TB: t, cfg: embedded.DefaultConfig()}, disk: vfs.NewMem(), at: clock{time.UnixMilli(recordtest.Time)}}
+	g := &grower{box: &box{TB: t, cfg: withoutSync()}, disk: vfs.NewMem(), at: clock{time.UnixMilli(recordtest.Time)}}
 	g.cfg.Dir = "/data"
 	g.cfg.Compaction.Rate = 0
 	g.cfg.Compaction.Memory = 64 << 10 // 1,024 keys

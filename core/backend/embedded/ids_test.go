@@ -6,7 +6,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/iggykafka/gateway/core/backend"
-	"github.com/iggykafka/gateway/core/backend/embedded"
 )
 
 // A running producer takes its ID along to a restored backup, or to another cluster.
@@ -22,9 +21,9 @@ func TestProducerIDsDifferBetweenStores(t *testing.T) {
 			seen[id] = true
 		}
 	}
-	running, restore := newBox(t, nil, embedded.DefaultConfig()).backup()
+	running, restore := newBox(t, nil, withoutSync()).backup()
 	draw(running)
 	draw(restore())
 	draw(restore())
-	draw(newBox(t, nil, embedded.DefaultConfig()).store)
+	draw(newBox(t, nil, withoutSync()).store)
 }

@@ -137,7 +137,7 @@ func TestCompactionErasesAValueInATornWrite(t *testing.T) {
 	large := strings.Repeat("x", 600_000) // so that no segments are merged
 	for name, before := range map[string][]string{"first in its segment": nil, "after a batch that stays": {"other"}} {
 		t.Run(name, func(t *testing.T) {
-			b := newBox(t, nil, embedded.DefaultConfig())
+			b := newBox(t, nil, withoutSync())
 			p := newTopic(b, "t", "cleanup.policy", "compact", "min.cleanable.dirty.ratio", "0", "segment.bytes", "1048576")
 			for _, key := range before {
 				put(b, p, keyed(key, large))

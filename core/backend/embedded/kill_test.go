@@ -38,7 +38,7 @@ func killLoop(t *testing.T, unsynced, synced int) {
 	for name, rounds := range map[string]int{"sync off": unsynced, "sync on": synced} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			cfg := embedded.DefaultConfig()
+			cfg := withoutSync()
 			cfg.Dir, cfg.Sync = t.TempDir(), name == "sync on"
 			acks := &acknowledged{records: map[string]int64{}}
 			for round := range rounds {
@@ -179,7 +179,7 @@ func readLog(t testing.TB, s *embedded.Store, p backend.Partition) []backendtest
 
 // victim is the child: it writes until it is killed.
 func victim(dir string) {
-	cfg := embedded.DefaultConfig()
+	cfg := withoutSync()
 	cfg.Dir, cfg.Sync = dir, os.Getenv(victimSync) == "true"
 	catalog, err := topicconfig.NewCatalog(nil)
 	die(err)

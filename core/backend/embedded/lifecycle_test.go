@@ -51,7 +51,7 @@ func TestBootIDIsTheSystemsByDefault(t *testing.T) {
 func TestOnlyANewStoreTakesTheProposedClusterID(t *testing.T) {
 	t.Parallel()
 	const first, second = "AAAAAAAAAAAAAAAAAAAAAQ", "AAAAAAAAAAAAAAAAAAAAAg"
-	b := &box{TB: t, fs: vfs.NewMem(), cfg: embedded.DefaultConfig()}
+	b := &box{TB: t, fs: vfs.NewMem(), cfg: withoutSync()}
 	for _, proposed := range []string{first, second} {
 		b.opts.ClusterID = proposed
 		id, err := b.open().ClusterID(t.Context())
@@ -64,7 +64,7 @@ func TestOnlyANewStoreTakesTheProposedClusterID(t *testing.T) {
 func moduleParams(t *testing.T) (embedded.Params, *fxtest.Lifecycle, *observer.ObservedLogs) {
 	core, logs := observer.New(zap.InfoLevel)
 	lifecycle := fxtest.NewLifecycle(t)
-	return embedded.Params{Lifecycle: lifecycle, Config: embedded.DefaultConfig(), Catalog: durabilityCatalog(), Log: zap.New(core)}, lifecycle, logs
+	return embedded.Params{Lifecycle: lifecycle, Config: withoutSync(), Catalog: durabilityCatalog(), Log: zap.New(core)}, lifecycle, logs
 }
 
 func TestMemoryModuleIgnoresTheDirectory(t *testing.T) {
@@ -116,7 +116,7 @@ func TestModuleStopsOnlyOnceTheNextStartGetsAHigherEpoch(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		time.Sleep(time.Until(time.Date(2030, 1, 1, 0, 0, 0, 0, time.UTC)))
-		b := newBox(t, nil, embedded.DefaultConfig())
+		b := newBox(t, nil, withoutSync())
 		topic := newTopic(b, "t").Topic
 		b.close()
 		epochOfACopy := func() int32 {

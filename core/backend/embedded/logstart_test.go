@@ -10,7 +10,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/iggykafka/gateway/core/backend"
-	"github.com/iggykafka/gateway/core/backend/embedded"
 	"github.com/iggykafka/gateway/core/record/recordtest"
 )
 
@@ -36,7 +35,7 @@ func deleteTo(b *box, p backend.Partition, before int64) int64 {
 // the active one. The remaining index still works.
 func TestDeletedSegmentsGo(t *testing.T) {
 	t.Parallel()
-	b := newBox(t, nil, embedded.DefaultConfig())
+	b := newBox(t, nil, withoutSync())
 	p := newTopic(b, "t", "segment.bytes", "1048576")
 	for range 8 { // two in a segment
 		require.NoError(t, appendOne(b.store, p, large).Err)
@@ -64,7 +63,7 @@ func TestDeletedSegmentsGo(t *testing.T) {
 func TestDeletedSegmentsStay(t *testing.T) {
 	t.Parallel()
 	broken := badDisk(".log", errorfs.ErrInjected, errorfs.OpRemove)
-	cfg := embedded.DefaultConfig()
+	cfg := withoutSync()
 	cfg.Dir = "/data"
 	fs := vfs.NewCrashableMem()
 	b := newBox(t, errorfs.Wrap(fs, broken), cfg)
@@ -88,7 +87,7 @@ func TestDeletedSegmentsStay(t *testing.T) {
 // segments, the next retention run drops them.
 func TestKilledBeforeSegmentsGo(t *testing.T) {
 	t.Parallel()
-	fs, cfg := vfs.NewCrashableMem(), embedded.DefaultConfig()
+	fs, cfg := vfs.NewCrashableMem(), withoutSync()
 	cfg.Dir = "/data"
 	var killed *vfs.MemFS
 	writes := 0
@@ -126,7 +125,7 @@ func TestStartBehindLostRecords(t *testing.T) {
 	for _, checkpoint := range []bool{false, true} {
 		t.Run(fmt.Sprintf("checkpoint=%v", checkpoint), func(t *testing.T) {
 			t.Parallel()
-			b := newBox(t, nil, embedded.DefaultConfig())
+			b := newBox(t, nil, withoutSync())
 			p := newTopic(b, "t", "segment.bytes", "1048576")
 			small := recordtest.Values("x")
 			for range 3 {
@@ -173,7 +172,7 @@ func (b *box) end(p backend.Partition) int64 {
 // With storage.sync, the log start offset survives a power failure.
 func TestStartIsDurable(t *testing.T) {
 	t.Parallel()
-	cfg := embedded.DefaultConfig()
+	cfg := withoutSync()
 	cfg.Sync = true
 	b := newBox(t, nil, cfg)
 	p := newTopic(b, "t")
@@ -193,7 +192,7 @@ func TestStartIsDurable(t *testing.T) {
 func TestStartOfRefusedPartition(t *testing.T) {
 	t.Parallel()
 	broken := badDisk(".log", errorfs.ErrInjected, errorfs.OpFileSync, errorfs.OpFileWrite)
-	cfg := embedded.DefaultConfig()
+	cfg := withoutSync()
 	cfg.Dir = "/data"
 	b := newBox(t, errorfs.Wrap(vfs.NewCrashableMem(), broken), cfg)
 	p := newTopic(b, "t")
@@ -224,7 +223,7 @@ func TestLatestFromTheStart(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			b := newBox(t, nil, embedded.DefaultConfig())
+			b := newBox(t, nil, withoutSync())
 			p := newTopic(b, "t", "retention.ms", "-1")
 			value := strings.Repeat("x", 30_000) // several batches per index entry
 			for i := range int64(20) {

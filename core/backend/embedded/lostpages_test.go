@@ -14,7 +14,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/iggykafka/gateway/core/backend"
-	"github.com/iggykafka/gateway/core/backend/embedded"
 	"github.com/iggykafka/gateway/core/record/recordtest"
 )
 
@@ -73,7 +72,7 @@ func TestZeroSectorInSyncedRecordsIsDamage(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			synctest.Test(t, func(t *testing.T) {
-				cfg := embedded.DefaultConfig()
+				cfg := withoutSync()
 				cfg.Sync = c.sync
 				b := newBox(t, nil, cfg)
 				p := newTopic(b, "t", c.configs...)
@@ -92,7 +91,7 @@ func TestZeroSectorInSyncedRecordsIsDamage(t *testing.T) {
 func TestCheckpointRecordsLateFlush(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		b := newBox(t, nil, embedded.DefaultConfig())
+		b := newBox(t, nil, withoutSync())
 		p := newTopic(b, "t", "flush.ms", "7000")
 		putNumbered(b, p, 0, 10)
 		time.Sleep(8 * time.Second)
@@ -105,7 +104,7 @@ func TestCheckpointRecordsLateFlush(t *testing.T) {
 // A live copy can have a shorter file than its metadata records, which is then reread.
 func TestZeroSectorInShortSyncedSegmentIsDamage(t *testing.T) {
 	t.Parallel()
-	cfg := embedded.DefaultConfig()
+	cfg := withoutSync()
 	cfg.Sync = true
 	b := newBox(t, nil, cfg)
 	p := newTopic(b, "t")
@@ -118,7 +117,7 @@ func TestZeroSectorInShortSyncedSegmentIsDamage(t *testing.T) {
 
 func TestLostPagesAtTheEndNeedNoQuarantine(t *testing.T) {
 	t.Parallel()
-	b := newBox(t, nil, embedded.DefaultConfig())
+	b := newBox(t, nil, withoutSync())
 	p := newTopic(b, "t")
 	putNumbered(b, p, 0, 10)
 	failPower(b, p, func(data []byte) []byte { clear(data[4096:]); return data })
@@ -166,7 +165,7 @@ func TestIntactBatchesBehindLostPagesAreKept(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			b := newBox(t, nil, embedded.DefaultConfig())
+			b := newBox(t, nil, withoutSync())
 			p := newTopic(b, "t", "retention.bytes", "0")
 			putNumbered(b, p, 0, 10)
 			file := failPower(b, p, func(data []byte) []byte { return zeroSector(data, 2) })
@@ -196,7 +195,7 @@ func TestIntactBatchesBehindLostPagesAreKept(t *testing.T) {
 
 func TestVerifyReportsIntactBatchesBehindLostPages(t *testing.T) {
 	t.Parallel()
-	b := newBox(t, nil, embedded.DefaultConfig())
+	b := newBox(t, nil, withoutSync())
 	p := newTopic(b, "t")
 	putNumbered(b, p, 0, 10)
 	failPower(b, p, func(data []byte) []byte { return zeroSector(data, 2) })

@@ -95,7 +95,7 @@ func TestLostStartIsReportedUntilItIsAccepted(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			b := newBox(t, nil, embedded.DefaultConfig())
+			b := newBox(t, nil, withoutSync())
 			p := newSegments(b, 3)
 			c.lose(b, p)
 			logs := watchLog(b)
@@ -122,7 +122,7 @@ func TestLostStartIsReportedUntilItIsAccepted(t *testing.T) {
 
 func TestLostStartFollowsItsFiles(t *testing.T) {
 	t.Parallel()
-	b := newBox(t, nil, embedded.DefaultConfig())
+	b := newBox(t, nil, withoutSync())
 	p := newSegments(b, 3)
 	b.close()
 	first := takeAway(b, p, "0")
@@ -147,7 +147,7 @@ func TestLostStartFollowsItsFiles(t *testing.T) {
 
 func TestCompactionGoesOnAfterALostStartAndCoversWhatReturns(t *testing.T) {
 	t.Parallel()
-	b := newBox(t, nil, embedded.DefaultConfig())
+	b := newBox(t, nil, withoutSync())
 	p := newSegments(b, 4, "cleanup.policy", "compact", "min.cleanable.dirty.ratio", "0")
 	b.close()
 	bringBack := takeAway(b, p, "0")
@@ -166,7 +166,7 @@ func TestCompactionGoesOnAfterALostStartAndCoversWhatReturns(t *testing.T) {
 // A replica still follows a store that serves only reads.
 func TestLostStartIsReportedByAFailedStore(t *testing.T) {
 	t.Parallel()
-	b := newBox(t, nil, embedded.DefaultConfig())
+	b := newBox(t, nil, withoutSync())
 	p := newSegments(b, 2)
 	b.close()
 	takeAway(b, p, "0")
@@ -211,7 +211,7 @@ func TestDeletionsAreNoLostStart(t *testing.T) {
 		} {
 			t.Run(name+", "+ending, func(t *testing.T) {
 				t.Parallel()
-				cfg := embedded.DefaultConfig()
+				cfg := withoutSync()
 				cfg.Sync = true
 				b := newBox(t, nil, cfg)
 				p := newSegments(b, 4, c.configs...)
@@ -227,7 +227,7 @@ func TestDeletionsAreNoLostStart(t *testing.T) {
 // Retention can pass all that the copy of meta/ knows before topics/ is copied.
 func TestBackupWithALostStartFailsItsCheck(t *testing.T) {
 	t.Parallel()
-	live := newBox(t, nil, embedded.DefaultConfig())
+	live := newBox(t, nil, withoutSync())
 	p := newSegments(live, 0, "retention.bytes", "1")
 	meta := contents(t, live.fs, "/data/meta")
 	for range 2 {

@@ -12,7 +12,6 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/stretchr/testify/require"
 
-	"github.com/iggykafka/gateway/core/backend/embedded"
 	"github.com/iggykafka/gateway/core/record/recordtest"
 )
 
@@ -26,7 +25,7 @@ func metaFile(b *box, part string) string {
 
 // tenTopics returns a closed store with ten topics of one record each.
 func tenTopics(t *testing.T, killed bool) *box {
-	b := newBox(t, nil, embedded.DefaultConfig())
+	b := newBox(t, nil, withoutSync())
 	for i := range 10 {
 		require.NoError(t, appendOne(b.store, newTopic(b, fmt.Sprint("topic-", i)), recordtest.Values("x")).Err)
 	}
@@ -102,7 +101,7 @@ func TestDamagedMetadataRefusesToStart(t *testing.T) {
 // Topics and credentials are worth keeping even if no record has been stored.
 func TestDamagedMetadataWithoutRecords(t *testing.T) {
 	t.Parallel()
-	b := newBox(t, nil, embedded.DefaultConfig())
+	b := newBox(t, nil, withoutSync())
 	newTopic(b, "topic")
 	b.fs = crashed(b.fs.(*vfs.MemFS), 100, 1)
 	b.close()
@@ -115,7 +114,7 @@ func TestDamagedMetadataWithoutRecords(t *testing.T) {
 // damage without one.
 func TestGapInUnsyncedCommits(t *testing.T) {
 	t.Parallel()
-	b := newBox(t, nil, embedded.DefaultConfig())
+	b := newBox(t, nil, withoutSync())
 	fill(b)
 	for _, state := range []string{"first", "second", "third"} {
 		require.NoError(t, b.store.SaveGroup(t.Context(), "g", []byte(state)))
@@ -141,7 +140,7 @@ func TestGapInUnsyncedCommits(t *testing.T) {
 
 func TestTableDamagedWhileRunning(t *testing.T) {
 	t.Parallel()
-	b := newBox(t, nil, embedded.DefaultConfig())
+	b := newBox(t, nil, withoutSync())
 	state := make([]byte, 50_000) // so that it is in a block of its own
 	require.NoError(t, b.store.SaveGroup(t.Context(), "g", strconv.AppendQuote(state, "needle")))
 	b.reopen()

@@ -11,7 +11,6 @@ import (
 
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/backend/backendtest"
-	"github.com/iggykafka/gateway/core/backend/embedded"
 	"github.com/iggykafka/gateway/core/record"
 	"github.com/iggykafka/gateway/core/record/recordtest"
 	"github.com/iggykafka/gateway/internal/replication/mirror"
@@ -45,7 +44,7 @@ func TestMirrorAfterPowerFailures(t *testing.T) {
 	t.Parallel()
 	const end = 100 * mirrorStride
 	for _, sync := range []bool{false, true} {
-		cfg := embedded.DefaultConfig()
+		cfg := withoutSync()
 		cfg.Sync = sync
 		b := newBox(t, nil, cfg)
 		topic, err := b.store.CreateTopic(t.Context(), backend.NewTopic{Name: "t", Partitions: 1, Overrides: map[string]string{

@@ -13,7 +13,6 @@ import (
 
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/backend/backendtest"
-	"github.com/iggykafka/gateway/core/backend/embedded"
 	"github.com/iggykafka/gateway/core/record"
 	"github.com/iggykafka/gateway/core/record/recordtest"
 )
@@ -66,7 +65,7 @@ func drawProducer(rt *rapid.T) int64 {
 
 func newModel(t *testing.T, rt *rapid.T) *model {
 	m := &model{now: time.UnixMilli(recordtest.Time), producer: drawProducer(rt)}
-	cfg := embedded.DefaultConfig()
+	cfg := withoutSync()
 	cfg.Sync = rapid.Bool().Draw(rt, "sync")
 	cfg.OpenFiles = 16
 	b := newBox(t, nil, cfg)
@@ -251,8 +250,8 @@ func (m *model) check(rt *rapid.T) {
 // twice.
 func TestCheckpointAfterRetention(t *testing.T) {
 	t.Parallel()
-	b := newBox(t, nil, embedded.DefaultConfig())
-	p := newTopic(b, "t", "retention.bytes", "1")
+	b := newBox(t, nil, withoutSync())
+	p := newTopic(b, "t", "retention.bytes", "1", "retention.ms", "3600000")
 	large := recordtest.Values(strings.Repeat("x", 70_000))
 	require.NoError(t, appendOne(b.store, p, large).Err)
 	b.store.Retain()

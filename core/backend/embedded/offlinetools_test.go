@@ -47,12 +47,12 @@ func (v *volumeBox) stopWithDamage() backend.Partition {
 func TestOfflineToolsCheckTheirArguments(t *testing.T) {
 	t.Parallel()
 	for name, tool := range map[string]offlineTool{"Verify": embedded.Verify, "Repair": embedded.Repair, "Create": createTool} {
-		files, cfg := vfs.NewMem(), embedded.DefaultConfig()
+		files, cfg := vfs.NewMem(), withoutSync()
 		cfg.OpenFiles = 1
 		_, err := tool(t.Context(), cfg, embedded.Options{FS: files})
 		require.ErrorContains(t, err, "storage.open_files", name)
 		if name != "Create" {
-			_, err = tool(t.Context(), embedded.DefaultConfig(), embedded.Options{FS: files})
+			_, err = tool(t.Context(), withoutSync(), embedded.Options{FS: files})
 			require.EqualError(t, err, "storage.dir ./data contains no store", name)
 		}
 		require.Empty(t, contents(t, files, "/"), name)
@@ -61,7 +61,7 @@ func TestOfflineToolsCheckTheirArguments(t *testing.T) {
 
 func TestRepairLeavesAnOpenStoreAlone(t *testing.T) {
 	t.Parallel()
-	b := newBox(t, nil, embedded.DefaultConfig())
+	b := newBox(t, nil, withoutSync())
 	_, err := embedded.Repair(t.Context(), b.cfg, b.opts)
 	require.ErrorContains(t, err, "in use by another gateway")
 }
@@ -249,7 +249,7 @@ func TestInterruptedRepairDoesNotTakeRecordsForSynced(t *testing.T) {
 
 func TestRepairGivesLostOffsetsTheEpochOfTheBatchBefore(t *testing.T) {
 	t.Parallel()
-	b := newBox(t, nil, embedded.DefaultConfig())
+	b := newBox(t, nil, withoutSync())
 	p := newTopic(b, "t")
 	b.reopen()
 	epoch := b.store.LeaderEpoch(p.Topic)
@@ -263,7 +263,7 @@ func TestRepairGivesLostOffsetsTheEpochOfTheBatchBefore(t *testing.T) {
 // A crash can come between the move of the log start offset and the deletion of the segment.
 func TestRepairOfASegmentBelowTheLogStart(t *testing.T) {
 	t.Parallel()
-	b, at, p := newCompactBox(t, embedded.DefaultConfig())
+	b, at, p := newCompactBox(t, withoutSync())
 	put(b, p, pairs(at.ms(), "a=deleted"))
 	roll(at)
 	put(b, p, pairs(at.ms(), "b=deleted"))

@@ -11,7 +11,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/iggykafka/gateway/core/backend"
-	"github.com/iggykafka/gateway/core/backend/embedded"
 	"github.com/iggykafka/gateway/internal/health/cause"
 	"github.com/iggykafka/gateway/internal/health/fullness"
 )
@@ -26,7 +25,7 @@ type limited struct {
 const offsetLimit = 2000
 
 func newLimited(t *testing.T) limited {
-	b := newBox(t, nil, embedded.DefaultConfig())
+	b := newBox(t, nil, withoutSync())
 	b.store.LimitOffsets(offsetLimit)
 	topic, err := b.store.CreateTopic(t.Context(), backend.NewTopic{Name: "t", Partitions: 2})
 	require.NoError(t, err)

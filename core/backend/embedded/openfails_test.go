@@ -55,7 +55,7 @@ func TestSyncIsRetriableAfterOpenFails(t *testing.T) {
 				}
 				return nil
 			})}
-			mem, cfg := vfs.NewCrashableMem(), embedded.DefaultConfig()
+			mem, cfg := vfs.NewCrashableMem(), withoutSync()
 			cfg.Dir = "/data"
 			cfg.OpenFiles = embedded.MinOpenFiles
 			cfg.Sync = true

@@ -261,7 +261,7 @@ func TestPartitionKeepsFilesWhoseDeletionIsNotStored(t *testing.T) {
 
 func TestPartitionCheckpointsTheExpiryOfProducers(t *testing.T) {
 	t.Parallel()
-	b, at, idempotent := newCompactBox(t, embedded.DefaultConfig())
+	b, at, idempotent := newCompactBox(t, withoutSync())
 	transactional := newTopic(b, "transactional", "retention.ms", "-1")
 	put(b, idempotent, pairs(at.ms(), "k=v").From(7, 0, 0))
 	mark(b, transactional, 7, 0, abortMarker)
@@ -401,7 +401,7 @@ func TestPartitionScansARestoredSegmentOnce(t *testing.T) {
 
 func TestPartitionReportsNoIntactRecordsBehindItsLastBatch(t *testing.T) {
 	t.Parallel()
-	b := newBox(t, nil, embedded.DefaultConfig())
+	b := newBox(t, nil, withoutSync())
 	p := newTopic(b, "t")
 	putNumbered(b, p, 0, 3)
 	failPower(b, p, flipAt(2500))

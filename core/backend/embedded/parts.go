@@ -90,7 +90,7 @@ func (s *Store) load(ctx context.Context, m *kv.DB) error {
 // chooseDurability decides, once for all partitions, how their writes become durable.
 func (s *Store) chooseDurability(c *components, background *tasks.Group, wake watch.Watcher) {
 	limits := s.sharedLogLimits
-	if !s.cfg.Sync || s.opts.Volatile {
+	if !s.cfg.Sync {
 		limits.LargeAppend = 0 // no append goes to the shared log; it only replays what an earlier process has left
 	}
 	c.syncer = durability.Syncer{Dir: s.dir, Files: c.files}

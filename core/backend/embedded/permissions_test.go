@@ -9,15 +9,13 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/stretchr/testify/require"
-
-	"github.com/iggykafka/gateway/core/backend/embedded"
 )
 
 // Other users of the machine cannot access what the store creates, because it
 // holds credentials.
 func TestNobodyElseGetsAtTheStore(t *testing.T) {
 	t.Parallel()
-	cfg := embedded.DefaultConfig()
+	cfg := withoutSync()
 	cfg.Dir = filepath.Join(t.TempDir(), "new", "data")
 	b := newBox(t, vfs.Default, cfg)
 	newTopic(b, "t")

@@ -25,7 +25,7 @@ func TestPowerLoss(t *testing.T) {
 		for _, percent := range []int{0, 30, 90} {
 			t.Run(fmt.Sprintf("sync=%v/%d%%", sync, percent), func(t *testing.T) {
 				t.Parallel()
-				cfg := embedded.DefaultConfig()
+				cfg := withoutSync()
 				cfg.Sync = sync
 				b := newBox(t, nil, cfg)
 				load := newLoad(b)
@@ -209,7 +209,7 @@ func TestPowerLossForgetsLostBatches(t *testing.T) {
 	for name, told := range map[string]bool{"metadata behind": false, "metadata ahead of the disk": true} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			b := newBox(t, nil, embedded.DefaultConfig())
+			b := newBox(t, nil, withoutSync())
 			p := newTopic(b, "t")
 			for i := range int32(3) {
 				require.NoError(t, appendOne(b.store, p, recordtest.Values("x").From(1, 0, i)).Err)
@@ -255,10 +255,10 @@ func TestDroppedStaysDropped(t *testing.T) {
 	t.Parallel()
 	for _, percent := range []int{0, 50, 100} {
 		for _, sync := range []bool{false, true} {
-			cfg := embedded.DefaultConfig()
+			cfg := withoutSync()
 			cfg.Sync = sync
 			b := newBox(t, nil, cfg)
-			p := newTopic(b, "t", "retention.bytes", "1")
+			p := newTopic(b, "t", "retention.bytes", "1", "retention.ms", "3600000")
 			for range 3 {
 				require.NoError(t, appendOne(b.store, p, recordtest.Values("old")).Err)
 			}

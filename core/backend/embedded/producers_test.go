@@ -9,7 +9,6 @@ import (
 
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/backend/backendtest"
-	"github.com/iggykafka/gateway/core/backend/embedded"
 	"github.com/iggykafka/gateway/core/record/recordtest"
 	"github.com/iggykafka/gateway/internal/test/txntest"
 )
@@ -18,7 +17,7 @@ import (
 func TestConformAtTheLimitOfProducers(t *testing.T) {
 	t.Parallel()
 	backendtest.Conform(t, func(t testing.TB) backendtest.Setup {
-		b := newBox(t, nil, embedded.DefaultConfig())
+		b := newBox(t, nil, withoutSync())
 		b.producerLimit = 1
 		b.reopen()
 		return setup(b)
@@ -84,7 +83,7 @@ func requireFenced(b *box, p backend.Partition, id int64, epoch int16) {
 
 func TestFinishedProducersSurviveCrashesAndEarlierReleases(t *testing.T) {
 	t.Parallel()
-	b := newBox(t, nil, embedded.DefaultConfig())
+	b := newBox(t, nil, withoutSync())
 	p := newTopic(b, "t")
 	checkpointAndKill := func() {
 		require.NoError(t, b.store.Tick())
@@ -111,7 +110,7 @@ func TestFinishedProducersSurviveCrashesAndEarlierReleases(t *testing.T) {
 
 func TestReplayedTransactionKeepsItsCoordinatorEpoch(t *testing.T) {
 	t.Parallel()
-	b := newBox(t, nil, embedded.DefaultConfig())
+	b := newBox(t, nil, withoutSync())
 	p := newTopic(b, "t")
 	require.NoError(t, txntest.End(t, b.store, backend.Marker{Partition: p, ProducerID: 7, CoordinatorEpoch: 3}))
 	b.reopen()
@@ -125,7 +124,7 @@ func TestReplayedTransactionKeepsItsCoordinatorEpoch(t *testing.T) {
 // After a power failure, the coordinator may have lost that epoch too.
 func TestEpochOfALostMarkerFencesNobody(t *testing.T) {
 	t.Parallel()
-	b := newBox(t, nil, embedded.DefaultConfig())
+	b := newBox(t, nil, withoutSync())
 	p := newTopic(b, "t")
 	file := segmentPath(b, p, "0")
 	mark(b, p, 8, 0, commitMarker)
@@ -139,7 +138,7 @@ func TestEpochOfALostMarkerFencesNobody(t *testing.T) {
 
 func TestDeletedTopicLosesOffsetsCommittedAfterAnEarlierDeletion(t *testing.T) {
 	t.Parallel()
-	b := newBox(t, nil, embedded.DefaultConfig())
+	b := newBox(t, nil, withoutSync())
 	for range 2 {
 		p := newTopic(b, "t")
 		require.NoError(t, commitAt(b, p, 1))
@@ -152,7 +151,7 @@ func TestDeletedTopicLosesOffsetsCommittedAfterAnEarlierDeletion(t *testing.T) {
 
 func TestFinishedProducerOfANewerReleaseIsRefused(t *testing.T) {
 	t.Parallel()
-	b := newBox(t, nil, embedded.DefaultConfig())
+	b := newBox(t, nil, withoutSync())
 	p := newTopic(b, "t")
 	require.NoError(t, b.store.SetMetadata("z"+string(p.Topic[:])+strings.Repeat("\x00", 12), "\x02"))
 	b.close()

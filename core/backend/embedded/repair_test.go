@@ -94,7 +94,7 @@ func TestDamageInsideSegment(t *testing.T) {
 		for _, killed := range []bool{false, true} {
 			t.Run(fmt.Sprintf("%s/killed=%v", name, killed), func(t *testing.T) {
 				t.Parallel()
-				b := newBox(t, nil, embedded.DefaultConfig())
+				b := newBox(t, nil, withoutSync())
 				p := newTopic(b, "t")
 				for i := range int64(count) {
 					require.NoError(t, appendOne(b.store, p, recordtest.Values(numbered(i))).Err)
@@ -140,7 +140,7 @@ func TestDamageInsideSegment(t *testing.T) {
 // mistake it for a real one.
 func TestBatchInsideTornBatch(t *testing.T) {
 	t.Parallel()
-	b := newBox(t, nil, embedded.DefaultConfig())
+	b := newBox(t, nil, withoutSync())
 	p := fill(b)
 	inner := recordtest.Values("forged").Bytes()
 	binary.BigEndian.PutUint64(inner, 21)
@@ -189,7 +189,7 @@ func TestRepairWithoutMetadata(t *testing.T) {
 
 func TestRepairSetsOrphansAside(t *testing.T) {
 	t.Parallel()
-	b := newBox(t, nil, embedded.DefaultConfig())
+	b := newBox(t, nil, withoutSync())
 	p := fill(b)
 	_, err := embedded.Verify(t.Context(), b.cfg, b.opts)
 	require.ErrorContains(t, err, "in use by another gateway")
@@ -224,7 +224,7 @@ func TestEpochAfterLoss(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			b := newBox(t, nil, embedded.DefaultConfig())
+			b := newBox(t, nil, withoutSync())
 			p, big := newTopic(b, "t", "segment.bytes", "1048576"), recordtest.Values(strings.Repeat("x", 600_000))
 			require.NoError(t, appendOne(b.store, p, big).Err)
 			b.reopen()

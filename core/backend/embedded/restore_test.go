@@ -28,7 +28,7 @@ import (
 )
 
 func configAt(dir string) embedded.Config {
-	cfg := embedded.DefaultConfig()
+	cfg := withoutSync()
 	cfg.Dir, cfg.MustExist = dir, true
 	return cfg
 }
@@ -57,7 +57,7 @@ func restoreArchive(t *testing.T, saved []byte, sync bool) *box {
 
 // smallArchive returns a backup with two records, which were written at a time.
 func smallArchive(t *testing.T, written time.Time) []byte {
-	b := newBox(t, nil, embedded.DefaultConfig())
+	b := newBox(t, nil, withoutSync())
 	b.opts.Now = func() time.Time { return written }
 	b.reopen()
 	for _, name := range []string{"a", "b"} {
@@ -69,7 +69,7 @@ func smallArchive(t *testing.T, written time.Time) []byte {
 }
 
 func TestEpochAheadOfTheClockIsReported(t *testing.T) {
-	b := newBox(t, nil, embedded.DefaultConfig())
+	b := newBox(t, nil, withoutSync())
 	newTopic(b, "a")
 	core, logs := observer.New(zap.WarnLevel)
 	b.opts.Log = zap.New(core)
@@ -191,7 +191,7 @@ func TestInterruptedRestoreCanBeRepeated(t *testing.T) {
 
 func TestRestoreFencesOnlyOnRequest(t *testing.T) {
 	t.Parallel()
-	ctx, live := t.Context(), newBox(t, nil, embedded.DefaultConfig())
+	ctx, live := t.Context(), newBox(t, nil, withoutSync())
 	p := newTopic(live, "t")
 	require.NoError(t, commitAt(live, p, 5))
 	for _, group := range []string{"g", "without offsets"} {
@@ -235,7 +235,7 @@ func TestRestoreFencesOnlyOnRequest(t *testing.T) {
 
 func TestRestoreIsNoPowerFailure(t *testing.T) {
 	t.Parallel()
-	live := newBox(t, nil, embedded.DefaultConfig())
+	live := newBox(t, nil, withoutSync())
 	require.NoError(t, commitAt(live, newTopic(live, "t"), 5))
 	saved, err := backUpWhile(live, 0, func() {})
 	require.NoError(t, err)
@@ -271,7 +271,7 @@ func (d *compressingDisk) GetDiskUsage(topics string) (vfs.DiskUsage, error) {
 
 func TestRestoreTriesAnArchiveThatMayBeCompressed(t *testing.T) {
 	t.Parallel()
-	live := newBox(t, nil, embedded.DefaultConfig())
+	live := newBox(t, nil, withoutSync())
 	topicWithSegments(live, "t", 5)
 	saved, err := backUpWhile(live, 0, func() {})
 	require.NoError(t, err)
@@ -293,7 +293,7 @@ func TestNewStoreWarnsOfOneInItsFolder(t *testing.T) {
 	dir := t.TempDir()
 	require.NoError(t, restoreInto(nil, filepath.Join(dir, "data"), smallArchive(t, time.Now())))
 	core, logs := observer.New(zap.WarnLevel)
-	b := &box{TB: t, cfg: embedded.DefaultConfig(), opts: embedded.Options{Log: zap.New(core)}}
+	b := &box{TB: t, cfg: withoutSync(), opts: embedded.Options{Log: zap.New(core)}}
 	for _, b.cfg.Dir = range []string{dir, dir, t.TempDir()} {
 		b.open()
 		b.close()

@@ -90,7 +90,7 @@ type scenarioFault struct {
 
 func playScenario(t *testing.T, script string) string {
 	core, logged := observer.New(zap.WarnLevel)
-	s := &scenario{box: &box{TB: t, cfg: embedded.DefaultConfig()}, disk: simdisk.New(1), logged: logged, accesses: map[string]int{}}
+	s := &scenario{box: &box{TB: t, cfg: withoutSync()}, disk: simdisk.New(1), logged: logged, accesses: map[string]int{}}
 	s.cfg.Dir = "/data"
 	s.cfg.Compaction.Interval = time.Hour
 	s.cfg.Compaction.Rate = 0

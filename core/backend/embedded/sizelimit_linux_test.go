@@ -7,14 +7,12 @@ import (
 
 	"github.com/stretchr/testify/require"
 	"golang.org/x/sys/unix"
-
-	"github.com/iggykafka/gateway/core/backend/embedded"
 )
 
 // XFS reserves such space by itself.
 func TestSizeLimitReleasesSpaceBeyondASegmentsEnd(t *testing.T) {
 	t.Parallel()
-	b := &box{TB: t, cfg: embedded.DefaultConfig()}
+	b := &box{TB: t, cfg: withoutSync()}
 	b.cfg.Dir = t.TempDir()
 	b.open()
 	defer b.close()

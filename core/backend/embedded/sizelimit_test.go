@@ -36,7 +36,7 @@ type limitBox struct {
 func withLimit(t *testing.T, files vfs.FS, limit string, test func(*testing.T, limitBox)) {
 	synctest.Test(t, func(t *testing.T) {
 		core, logs := observer.New(zap.InfoLevel)
-		b := limitBox{&box{TB: t, fs: files, cfg: embedded.DefaultConfig(), opts: embedded.Options{Log: zap.New(core)}}, logs}
+		b := limitBox{&box{TB: t, fs: files, cfg: withoutSync(), opts: embedded.Options{Log: zap.New(core)}}, logs}
 		b.cfg.Dir, b.cfg.SizeLimit = "/data", limit
 		b.cfg.Compaction.Interval = time.Hour
 		b.open()

@@ -260,7 +260,7 @@ func TestSizeLimitCutShort(t *testing.T) {
 // A backup copies meta/ first. Its topics/ can then have a segment beside some of the pieces that were to replace it.
 func TestBackupWhileASegmentIsSplit(t *testing.T) {
 	t.Parallel()
-	live := newBox(t, nil, embedded.DefaultConfig())
+	live := newBox(t, nil, withoutSync())
 	p := newTopic(live, "t")
 	live.fill(20, p)
 	require.NoError(t, live.store.Tick())

@@ -79,6 +79,7 @@ var _ backend.Backend = (*Store)(nil)
 // New returns a store that does nothing until Start.
 func New(cfg Config, configs Resolver, opts Options) *Store {
 	opts = opts.withDefaults()
+	cfg.Sync = cfg.Sync && !opts.Volatile // a store in memory has nothing to sync
 	if cfg.Sync {
 		// A volume can lose its unsynced pages without a reboot, so every unclean stop counts as a
 		// power failure.

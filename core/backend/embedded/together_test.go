@@ -33,7 +33,7 @@ func TestTogether(t *testing.T) {
 
 func together(t *testing.T, syncs bool) {
 	const records = 300
-	cfg := embedded.DefaultConfig()
+	cfg := withoutSync()
 	cfg.Sync, cfg.OpenFiles = syncs, 16
 	b := newBox(t, nil, cfg)
 	s := b.store
@@ -143,7 +143,7 @@ func together(t *testing.T, syncs bool) {
 // Close lets in-flight calls finish, and rejects later ones.
 func TestCloseDuringCalls(t *testing.T) {
 	t.Parallel()
-	b := newBox(t, nil, embedded.DefaultConfig())
+	b := newBox(t, nil, withoutSync())
 	s, p := b.store, newTopic(b, "t")
 	var work sync.WaitGroup
 	var acknowledged [4]int
@@ -186,7 +186,7 @@ func TestModules(t *testing.T) {
 		"disk": embedded.Module, "memory": embedded.MemoryModule,
 		"memory by options": fx.Options(embedded.Module, fx.Supply(embedded.Options{FS: vfs.NewMem()})),
 	} {
-		cfg := embedded.DefaultConfig()
+		cfg := withoutSync()
 		if name == "disk" {
 			cfg.Dir = t.TempDir()
 		}

@@ -11,7 +11,6 @@ import (
 
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/backend/backendtest"
-	"github.com/iggykafka/gateway/core/backend/embedded"
 	"github.com/iggykafka/gateway/core/record"
 	"github.com/iggykafka/gateway/core/record/recordtest"
 )
@@ -39,7 +38,7 @@ func TestFlushMessages(t *testing.T) {
 		{"flush.messages", "3", []int{0, 0, 3, 3, 3, 6}},
 		{"flush.ms", "9223372036854775806", []int{0, 0}},
 	} {
-		b := newBox(t, nil, embedded.DefaultConfig())
+		b := newBox(t, nil, withoutSync())
 		p := newTopic(b, "t", c.name, c.value)
 		for i, want := range c.onDisk {
 			put(b, p, recordtest.Values("v"))
@@ -50,7 +49,7 @@ func TestFlushMessages(t *testing.T) {
 
 func TestFlushCoversSegmentsAndPartitions(t *testing.T) {
 	t.Parallel()
-	b := newBox(t, nil, embedded.DefaultConfig())
+	b := newBox(t, nil, withoutSync())
 	configs := []string{"flush.messages", "3", "segment.ms", "1"}
 	ps := []backend.Partition{newTopic(b, "a", configs...), newTopic(b, "b", configs...)}
 	for i := range int64(3) {
@@ -68,7 +67,7 @@ func TestFlushCoversSegmentsAndPartitions(t *testing.T) {
 func TestFlushMs(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		b := newBox(t, nil, embedded.DefaultConfig())
+		b := newBox(t, nil, withoutSync())
 		p := newTopic(b, "t", "flush.ms", "1000")
 		after := func(d time.Duration) int {
 			time.Sleep(d)
@@ -90,7 +89,7 @@ func TestFlushMs(t *testing.T) {
 
 func TestCompressionType(t *testing.T) {
 	t.Parallel()
-	b := newBox(t, nil, embedded.DefaultConfig())
+	b := newBox(t, nil, withoutSync())
 	value := strings.Repeat("0", 10_000)
 	for name, want := range map[string][]record.Codec{
 		"producer": {record.None, record.LZ4}, "uncompressed": {record.None, record.None}, "gzip": {record.Gzip, record.Gzip},
@@ -116,7 +115,7 @@ func TestCompressionType(t *testing.T) {
 func TestSegmentsRollByRecordTimestamps(t *testing.T) {
 	t.Parallel()
 	const day = 24 * 60 * 60 * 1000
-	b, at, p := newCompactBox(t, embedded.DefaultConfig(), "cleanup.policy", "delete", "segment.ms", "1000", "retention.ms", "3600000")
+	b, at, p := newCompactBox(t, withoutSync(), "cleanup.policy", "delete", "segment.ms", "1000", "retention.ms", "3600000")
 	past := at.ms() - day
 	active := func(ms int64) int64 {
 		put(b, p, recordtest.Values("v").At(ms))

@@ -9,7 +9,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/iggykafka/gateway/core/backend"
-	"github.com/iggykafka/gateway/core/backend/embedded"
 	"github.com/iggykafka/gateway/core/record/recordtest"
 	"github.com/iggykafka/gateway/internal/test/txntest"
 )
@@ -51,7 +50,7 @@ func compactAll(b *box, at *clock, p backend.Partition) {
 // Only a transactional record makes the directory one that earlier releases refuse.
 func TestLayoutVersionWithTransactions(t *testing.T) {
 	t.Parallel()
-	b, at, p := newCompactBox(t, embedded.DefaultConfig())
+	b, at, p := newCompactBox(t, withoutSync())
 	put(b, p, pairs(at.ms(), "a=1").From(6, 0, 0))
 	_, err := b.store.GuardAppend(t.Context(), backend.TransactionalWrite{Partition: p, ProducerID: 7})
 	require.NoError(t, err)
@@ -69,7 +68,7 @@ func TestLayoutVersionWithTransactions(t *testing.T) {
 
 func TestCompactionAndTransactions(t *testing.T) {
 	t.Parallel()
-	b, at, p := newCompactBox(t, embedded.DefaultConfig(), "delete.retention.ms", "60000")
+	b, at, p := newCompactBox(t, withoutSync(), "delete.retention.ms", "60000")
 	put(b, p, pairs(at.ms(), "a=old", "b=old"))
 	roll(at)
 	transact(b, p, pairs(at.ms(), "a=aborted", "b").From(7, 0, 0))
@@ -99,7 +98,7 @@ func TestCompactionAndTransactions(t *testing.T) {
 // A commit that compaction has relied on survives a power failure.
 func TestCompactionSyncsMarkers(t *testing.T) {
 	t.Parallel()
-	b, at, p := newCompactBox(t, embedded.DefaultConfig())
+	b, at, p := newCompactBox(t, withoutSync())
 	put(b, p, pairs(at.ms(), "a=old"))
 	transact(b, p, pairs(at.ms(), "a=new").From(7, 0, 0))
 	roll(at)
@@ -111,7 +110,7 @@ func TestCompactionSyncsMarkers(t *testing.T) {
 
 func TestAbortIndexShrinksWithTheLog(t *testing.T) {
 	t.Parallel()
-	b, at, p := newCompactBox(t, embedded.DefaultConfig(), "cleanup.policy", "delete", "retention.ms", "5000")
+	b, at, p := newCompactBox(t, withoutSync(), "cleanup.policy", "delete", "retention.ms", "5000")
 	for i := range int32(4) {
 		transact(b, p, pairs(at.ms(), "a=1").From(7, 0, i))
 		mark(b, p, 7, 0, abortMarker)
@@ -136,7 +135,7 @@ func TestAbortIndexShrinksWithTheLog(t *testing.T) {
 
 func TestOpenTransactionOutlastsProducerExpiry(t *testing.T) {
 	t.Parallel()
-	b, at, p := newCompactBox(t, embedded.DefaultConfig())
+	b, at, p := newCompactBox(t, withoutSync())
 	batch := pairs(at.ms(), "a=1").From(7, 0, 0)
 	transact(b, p, batch)
 	mark(b, p, 8, 0, commitMarker)
@@ -166,7 +165,7 @@ func TestTransactionEndsOnFullDisk(t *testing.T) {
 
 func TestRepairRebuildsTransactions(t *testing.T) {
 	t.Parallel()
-	b, at, p := newCompactBox(t, embedded.DefaultConfig())
+	b, at, p := newCompactBox(t, withoutSync())
 	for i, commit := range []bool{true, false, true, false} {
 		transact(b, p, pairs(at.ms(), fmt.Sprintf("%d=%t", i, commit)).From(7, 0, int32(i)))
 		mark(b, p, 7, 0, commit)
@@ -190,7 +189,7 @@ func TestLiveBackupWithTransactions(t *testing.T) {
 	for _, policy := range []string{"delete", "compact"} {
 		t.Run(policy, func(t *testing.T) {
 			t.Parallel()
-			live, at, p := newCompactBox(t, embedded.DefaultConfig(),
+			live, at, p := newCompactBox(t, withoutSync(),
 				"cleanup.policy", policy, "retention.ms", "5000", "delete.retention.ms", "0")
 			type moment struct {
 				meta, topics map[string][]byte
@@ -232,7 +231,7 @@ func TestLostAbortMarkerCommitsNothing(t *testing.T) {
 		for _, metadata := range []string{"kept", "rebuilt"} {
 			t.Run(fmt.Sprintf("last=%v/%s", last, metadata), func(t *testing.T) {
 				t.Parallel()
-				b := newBox(t, nil, embedded.DefaultConfig())
+				b := newBox(t, nil, withoutSync())
 				p := newTopic(b, "t")
 				file := segmentPath(b, p, "0")
 				transact(b, p, recordtest.Values("aborted").From(7, 0, 0))
@@ -263,7 +262,7 @@ func TestLostAbortMarkerCommitsNothing(t *testing.T) {
 func TestMarkerLostWithTheEndOfTheLogKeepsItsOutcome(t *testing.T) {
 	t.Parallel()
 	for commit, want := range map[bool]string{commitMarker: "first", abortMarker: "second"} {
-		b := newBox(t, nil, embedded.DefaultConfig())
+		b := newBox(t, nil, withoutSync())
 		p := newTopic(b, "t")
 		file := segmentPath(b, p, "0")
 		transact(b, p, recordtest.Values("first").From(7, 0, 0))

@@ -10,7 +10,6 @@ import (
 	"github.com/stretchr/testify/require"
 	"go.uber.org/zap"
 
-	"github.com/iggykafka/gateway/core/backend/embedded"
 	"github.com/iggykafka/gateway/internal/test/tier"
 )
 
@@ -23,7 +22,7 @@ func TestTransactionsCutShort(t *testing.T) {
 	for _, sync := range []bool{false, true} {
 		t.Run(fmt.Sprint("sync=", sync), func(t *testing.T) {
 			t.Parallel()
-			cfg := embedded.DefaultConfig()
+			cfg := withoutSync()
 			cfg.Sync = sync
 			b, at, p := newCompactBox(t, cfg, "delete.retention.ms", "0")
 			b.close()

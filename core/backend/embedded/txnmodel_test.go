@@ -12,7 +12,6 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/iggykafka/gateway/core/backend"
-	"github.com/iggykafka/gateway/core/backend/embedded"
 	"github.com/iggykafka/gateway/internal/test/tier"
 	"github.com/iggykafka/gateway/internal/test/txntest"
 )
@@ -129,7 +128,7 @@ func TestTransactionModel(t *testing.T) {
 	for seed := range tier.Seeds(12) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			t.Parallel()
-			cfg := embedded.DefaultConfig()
+			cfg := withoutSync()
 			cfg.Sync = seed%4 == 0
 			m := &txnModel{rng: rand.New(rand.NewPCG(seed, 0))}
 			m.box, m.at, m.p = newCompactBox(t, cfg, "delete.retention.ms", "3000")

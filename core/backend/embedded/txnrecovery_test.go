@@ -13,7 +13,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/iggykafka/gateway/core/backend"
-	"github.com/iggykafka/gateway/core/backend/embedded"
 	"github.com/iggykafka/gateway/core/record/recordtest"
 	"github.com/iggykafka/gateway/internal/test/txntest"
 )
@@ -36,7 +35,7 @@ func (b *box) crashAndLoseFrom(p backend.Partition, offset int64) {
 func TestLostTailPutsAnOpenTransactionInDoubt(t *testing.T) {
 	t.Parallel()
 	for end, want := range map[int64][]string{2: {"open", "plain"}, 1: nil} {
-		b := newBox(t, nil, embedded.DefaultConfig())
+		b := newBox(t, nil, withoutSync())
 		p := newTopic(b, "t")
 		transact(b, p, recordtest.Values("open").From(7, 0, 0))
 		b.reopen()
@@ -54,7 +53,7 @@ func TestLostTailPutsAnOpenTransactionInDoubt(t *testing.T) {
 // The offsets of the first loss are used again, so a transaction begins before the first one that the log has had.
 func TestOpenTransactionIsFoundAfterASecondLostTail(t *testing.T) {
 	t.Parallel()
-	b := newBox(t, nil, embedded.DefaultConfig())
+	b := newBox(t, nil, withoutSync())
 	p := newTopic(b, "t")
 	putNumbered(b, p, 0, 3)
 	transact(b, p, recordtest.Values("lost").From(7, 0, 0))
@@ -70,7 +69,7 @@ func TestOpenTransactionIsFoundAfterASecondLostTail(t *testing.T) {
 
 func TestProducerStaysFencedInALogThatEndsBeforeItsRewindPoint(t *testing.T) {
 	t.Parallel()
-	b := newBox(t, nil, embedded.DefaultConfig())
+	b := newBox(t, nil, withoutSync())
 	p := newTopic(b, "t", "segment.ms", "9223372036854775807") // the marker is much younger than the records
 	transact(b, p, recordtest.Values("committed").From(7, 0, 0))
 	mark(b, p, 7, 5, commitMarker)
@@ -84,7 +83,7 @@ func TestProducerStaysFencedInALogThatEndsBeforeItsRewindPoint(t *testing.T) {
 func TestCopyWithOlderFilesCommitsNoAbortedRecord(t *testing.T) {
 	t.Parallel()
 	for _, policy := range []string{"delete", "compact"} {
-		live, at, p := newCompactBox(t, embedded.DefaultConfig(), "cleanup.policy", policy, "retention.ms", "5000")
+		live, at, p := newCompactBox(t, withoutSync(), "cleanup.policy", policy, "retention.ms", "5000")
 		transact(live, p, pairs(at.ms(), "a=aborted").From(7, 0, 0))
 		mark(live, p, 7, 0, abortMarker)
 		files := contents(t, live.fs, "/data/topics")
@@ -105,7 +104,7 @@ func TestCopyWithOlderFilesCommitsNoAbortedRecord(t *testing.T) {
 func TestMissingSegmentPutsOnlyEarlierTransactionsInDoubt(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) { // no checkpoint is taken in the background
-		b, at, p := newCompactBox(t, embedded.DefaultConfig())
+		b, at, p := newCompactBox(t, withoutSync())
 		transact(b, p, pairs(at.ms(), "a=aborted").From(7, 0, 0))
 		roll(at)
 		mark(b, p, 7, 0, abortMarker)
@@ -165,7 +164,7 @@ func TestDamagePutsATransactionInDoubtOnlyBeyondTheCheckpoint(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) { // no checkpoint is taken in the background
 		for checkpoint, committed := range map[int64]bool{1: false, 2: true} {
-			b := newBox(t, nil, embedded.DefaultConfig())
+			b := newBox(t, nil, withoutSync())
 			p := newTopic(b, "t")
 			transact(b, p, recordtest.Values("open").From(7, 0, 0))
 			putNumbered(b, p, 1, checkpoint)
@@ -181,7 +180,7 @@ func TestDamagePutsATransactionInDoubtOnlyBeyondTheCheckpoint(t *testing.T) {
 func TestRecoveryOfTransactionsBeginsAtAnIndexEntry(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) { // no checkpoint is taken in the background
-		b := newBox(t, nil, embedded.DefaultConfig())
+		b := newBox(t, nil, withoutSync())
 		p := newTopic(b, "t")
 		transact(b, p, recordtest.Values("a", "b").From(7, 0, 0))
 		b.storeCheckpoint()

@@ -11,7 +11,6 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 	"github.com/stretchr/testify/require"
 
-	"github.com/iggykafka/gateway/core/backend/embedded"
 	"github.com/iggykafka/gateway/core/record/recordtest"
 )
 
@@ -25,7 +24,7 @@ func TestResentBatchIsSynced(t *testing.T) {
 			t.Parallel()
 			var hold atomic.Bool
 			syncing, release := make(chan struct{}), make(chan struct{})
-			mem, cfg := vfs.NewCrashableMem(), embedded.DefaultConfig()
+			mem, cfg := vfs.NewCrashableMem(), withoutSync()
 			cfg.Dir, cfg.Sync = "/data", true
 			b := newBox(t, errorfs.Wrap(mem, errorfs.InjectorFunc(func(op errorfs.Op) error {
 				if op.Kind != errorfs.OpFileSyncData || !strings.Contains(op.Path, "topics") || !hold.Swap(false) {
@@ -91,7 +90,7 @@ func TestCompactionWithUncertainCommit(t *testing.T) {
 // appending to the segment before it.
 func TestEmptyFileInsideSegment(t *testing.T) {
 	t.Parallel()
-	b := newBox(t, nil, embedded.DefaultConfig())
+	b := newBox(t, nil, withoutSync())
 	p := fill(b)
 	f, err := b.fs.Create(segmentPath(b, p, "10"), vfs.WriteCategoryUnspecified)
 	require.NoError(t, err)
@@ -108,7 +107,7 @@ func TestNamesAreSyncedAfterCrash(t *testing.T) {
 	for name, withFile := range map[string]bool{"directory": false, "segment": true} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			cfg := embedded.DefaultConfig()
+			cfg := withoutSync()
 			cfg.Sync = true
 			b := newBox(t, nil, cfg)
 			p := newTopic(b, "t")

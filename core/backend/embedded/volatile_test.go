@@ -56,7 +56,7 @@ func logBytes(t *testing.T, files vfs.FS) (sum int64) {
 // Without a write-ahead log, only a crash loses data.
 func TestVolatileIsClosed(t *testing.T) {
 	t.Parallel()
-	cfg := embedded.DefaultConfig()
+	cfg := withoutSync()
 	cfg.Dir = "/data"
 	b := &box{TB: t, fs: vfs.NewMem(), cfg: cfg, opts: embedded.Options{Volatile: true}}
 	b.open()

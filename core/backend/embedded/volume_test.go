@@ -36,7 +36,7 @@ type volumeBox struct {
 func onVolume(t *testing.T, name string, sync bool, test func(*testing.T, *volumeBox)) {
 	t.Run(name, func(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
-			v := &volumeBox{box: &box{TB: t, cfg: embedded.DefaultConfig()}, disk: simdisk.New(1)}
+			v := &volumeBox{box: &box{TB: t, cfg: withoutSync()}, disk: simdisk.New(1)}
 			v.cfg.Dir = "/data"
 			v.cfg.Sync = sync
 			v.cfg.Compaction.Interval = time.Hour

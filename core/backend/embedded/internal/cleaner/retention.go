@@ -46,11 +46,19 @@ func applyTo(p *partition.Log, cfg topicconfig.Config, now int64) error {
 	return p.DropOldest(func(log segment.Snapshot) int { return countDroppable(log, cfg, now) })
 }
 
+// agesFrom returns the time from which retention.ms counts for a segment, in Unix ms.
+func agesFrom(g segment.Segment, cfg topicconfig.Config) int64 {
+	if cfg.DefaultRetention {
+		return max(g.LastTimestamp(), g.Written)
+	}
+	return g.LastTimestamp()
+}
+
 // countDroppable returns the number of leading segments that can be dropped.
 func countDroppable(log segment.Snapshot, cfg topicconfig.Config, now int64) int {
 	total := segment.SizeOf(log.Segments)
 	for i, g := range log.Segments {
-		tooOld := cfg.RetentionMs >= 0 && now-g.LastTimestamp() > cfg.RetentionMs
+		tooOld := cfg.RetentionMs >= 0 && now-agesFrom(g, cfg) > cfg.RetentionMs
 		overSize := cfg.RetentionBytes >= 0 && total-g.Size >= cfg.RetentionBytes
 		// Retention does not apply to a mirror, a copy of another cluster's topic. Its log start
 		// offset follows that of the original.

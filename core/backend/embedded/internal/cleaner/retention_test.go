@@ -19,6 +19,17 @@ func visible(next, created, maxTime int64) segment.Segment {
 	return segment.Segment{Extent: schema.Extent{Next: next, Size: 100, Created: created, MaxTime: maxTime}, VisibleSize: 100}
 }
 
+func TestDefaultRetentionCountsFromTheLastWrite(t *testing.T) {
+	imported := visible(2, 0, 10)
+	imported.Written = 100
+	log := segment.Snapshot{Segments: []segment.Segment{imported}}
+	cfg := topicconfig.Config{Delete: true, RetentionMs: 20, RetentionBytes: -1}
+	require.Equal(t, 1, countDroppable(log, cfg, 100), "a chosen retention counts from the timestamps")
+	cfg.DefaultRetention = true
+	require.Equal(t, 0, countDroppable(log, cfg, 120))
+	require.Equal(t, 1, countDroppable(log, cfg, 121))
+}
+
 func TestWhichSegmentsRetentionDrops(t *testing.T) {
 	const now = 40
 	hidden := visible(8, 0, 30)

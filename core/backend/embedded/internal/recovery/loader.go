@@ -86,7 +86,7 @@ func (l *Loader) LoadAll(ctx context.Context) error {
 	}
 	powerMayHaveFailed := !last.Clean && !last.Restored && !last.InBoot(l.BootID())
 	if powerMayHaveFailed {
-		if err := l.reportCommitsBeyondEnds(); err != nil {
+		if err := l.checkCommitsBeyondEnds(last); err != nil {
 			return l.Dir.Unreadable(err)
 		}
 	}

@@ -259,6 +259,9 @@ type Process struct {
 // If so, every byte that it wrote is still in its file, synced or not.
 func (r Process) InBoot(bootID string) bool { return r.Boot != "" && r.Boot == bootID }
 
+// Unsynced reports whether the process is known to have run without storage.sync. With it, no boot ID is stored.
+func (r Process) Unsynced() bool { return r.Boot != "" }
+
 // Encode returns the stored value.
 func (r Process) Encode() []byte {
 	b, _ := json.Marshal(r) // strings and bools cannot fail to encode
