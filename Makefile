@@ -84,7 +84,7 @@ dist: ## build archives, Debian packages and checksums in dist/; VERSION names t
 	GO=$(GO) scripts/dist.sh
 
 run: build ## run a gateway on 127.0.0.1:9092 with its data in ./data
-	./bin/kafka-gateway --groups.coordinator durable
+	./bin/kafka-gateway
 
 # A path that is no program keeps these targets from starting real Iggy servers, and from searching PATH for one.
 FAKE_ONLY := test test-system test-race test-race-short test-clients-short

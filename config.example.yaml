@@ -54,8 +54,9 @@ max_frame_size: 100MiB
 max_connections: 10000
 
 # The maximum number of open connections from one IP address (default 0:
-# unlimited). An IPv6 /64 network counts as one address. Connections over the
-# limit are closed immediately.
+# unlimited). An IPv6 /64 network counts as one address. At the limit, a new
+# connection replaces one that has sent nothing for first_request_timeout.
+# Otherwise it is closed immediately.
 max_connections_per_address: 0
 
 # The maximum number of connections accepted per second across all listeners,
@@ -195,10 +196,10 @@ storage:
   must_exist: false
 
   # Flushes every write to disk before acknowledging it, so that it survives a
-  # power failure (default false). With false, acknowledged data survives a
-  # crash of the process and the operating system decides when to flush it, as
-  # with a Kafka broker.
-  sync: false
+  # power failure (default true; false with dev). With false, acknowledged data
+  # survives a crash of the process and the operating system decides when to
+  # flush it, as with a Kafka broker. A store in memory ignores it.
+  sync: true
 
   # The size of all topics together above which the oldest records are deleted
   # early, as in 100GiB, or as a share of the volume, as in 80% (default "": no
@@ -478,12 +479,12 @@ offsets:
   metadata_max: 4096
 
 groups:
-  # Selects the group coordinator (default memory). With "memory", a group is
+  # Selects the group coordinator (default durable). With "durable", a group is
+  # saved in the storage backend, survives gateway restarts and exists for as
+  # long as it has committed offsets, as in Kafka. With "memory", a group is
   # deleted when its last member leaves or the gateway stops; its committed
-  # offsets are kept. With "durable", a group is saved in the storage backend,
-  # survives gateway restarts and exists for as long as it has committed
-  # offsets, as in Kafka.
-  coordinator: memory
+  # offsets are kept.
+  coordinator: durable
 
   # The minimum session timeout that a member may request (default 6s).
   min_session_timeout: 6s
@@ -518,7 +519,8 @@ groups:
   # or a plugin's (default uniform).
   consumer_assignor: uniform
 
-  # The maximum number of groups (default 100000).
+  # The maximum number of groups (default 100000). A group that has only
+  # committed offsets at the start counts once a member joins it.
   max_groups: 100000
 
   # The maximum number of members in one group, including pending member IDs
@@ -553,9 +555,11 @@ groups:
   retain_client_identity: auto
 
   # How long committed offsets are kept after the last member leaves their group
-  # (default 168h). For a topic that no member subscribes to, the time counts
-  # from the commit (KIP-211). The memory coordinator never expires offsets.
-  offsets_retention: 168h
+  # (default 0: until half of max_groups, of memory_budget or of the store's
+  # limit on offsets is used, and at least 168h). For a topic that no member
+  # subscribes to, the time counts from the commit (KIP-211). The memory
+  # coordinator never expires offsets.
+  offsets_retention: 0s
 
   # The interval between scans for expired offsets (default 10m). It applies
   # only to the durable coordinator.

@@ -53,6 +53,7 @@ func boundsOf(k config.Key) bounds {
 // together. choices holds the valid values of the keys that select a module, such as
 // groups.coordinator, by key pattern.
 func (l *loaded) check(choices map[string][]string, r *config.Report) {
+	l.defaultCoordinator(choices)
 	keys := l.keyTree().Keys()
 	l.checkValidationRegistry(keys, r)
 	choiceErrs := normalizeChoices(keys, choices) // the errors for invalid choices, by key name

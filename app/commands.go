@@ -50,7 +50,7 @@ func (p program) commands(ctx context.Context) *cobra.Command {
 			"immediately. SIGHUP makes it reread its certificates and its users file. --dev changes\n" +
 			"defaults for a laptop or a test, and logs which.",
 		Example: "  kafka-gateway serve --config gateway.yaml\n" +
-			"  kafka-gateway serve --storage.dir /var/lib/gateway --groups.coordinator durable\n" +
+			"  kafka-gateway serve --storage.dir /var/lib/gateway\n" +
 			"  kafka-gateway serve --dev --listen 127.0.0.1:0 --exit-with-stdin",
 	}, serve)
 	for _, c := range []*cobra.Command{root, serveCommand} {

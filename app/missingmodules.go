@@ -10,12 +10,24 @@ import (
 	"github.com/iggykafka/gateway/internal/schemas/registry"
 )
 
+const coordinatorKey = "groups.coordinator"
+
+// setsCoordinator reports whether the user has set groups.coordinator.
+func (l loaded) setsCoordinator() bool { return l.origin[coordinatorKey] != "" }
+
+// defaultCoordinator selects memory in a program whose modules do not offer durable, unless the user has chosen a
+// coordinator. choices is as for [loaded.check].
+func (l *loaded) defaultCoordinator(choices map[string][]string) {
+	if choices != nil && !l.setsCoordinator() && l.Groups.Coordinator == "durable" && !slices.Contains(choices[coordinatorKey], "durable") {
+		l.Groups.Coordinator = "memory"
+	}
+}
+
 // settingsWithoutModules returns a warning for each key that is set although the module that reads
 // it is missing. That can happen in a program that lists the parts of the gateway itself.
 func (l loaded) settingsWithoutModules(modules []fx.Option) (findings doctor.Report) {
-	const coordinatorKey = "groups.coordinator"
 	wantsRegistry := l.Registry.Listen != ""
-	wantsCoordinator := l.Groups.WithDefaults().Coordinator != DefaultConfig().Groups.Coordinator && !l.devMode().Changed(coordinatorKey)
+	wantsCoordinator := l.setsCoordinator()
 	if !wantsRegistry && !wantsCoordinator {
 		return nil
 	}

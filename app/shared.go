@@ -48,6 +48,11 @@ func (l loaded) sharedValues() map[string]string {
 			values[k.Name] = k.String()
 		}
 	}
+	// The default depends on the release, and must not stop a rolling upgrade or its rollback. Only the controller or
+	// the active gateway runs its coordinator, so the two can differ meanwhile.
+	if !l.setsCoordinator() {
+		delete(values, coordinatorKey)
+	}
 	var listeners []string
 	for _, listener := range l.Server.All() {
 		listeners = append(listeners, listener.Name)

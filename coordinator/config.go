@@ -10,11 +10,10 @@ import (
 // Config is the "groups" section of the configuration. Its limits apply to stored state.
 // Unless a field says otherwise, zero does not mean unlimited and is rejected at startup.
 type Config struct {
-	// Coordinator selects the group coordinator (default memory). With "memory", a
-	// group is deleted when its last member leaves or the gateway stops; its committed
-	// offsets are kept. With "durable", a group is saved in the storage backend,
-	// survives gateway restarts and exists for as long as it has committed offsets, as
-	// in Kafka.
+	// Coordinator selects the group coordinator (default durable). With "durable", a
+	// group is saved in the storage backend, survives gateway restarts and exists for as
+	// long as it has committed offsets, as in Kafka. With "memory", a group is deleted
+	// when its last member leaves or the gateway stops; its committed offsets are kept.
 	Coordinator string `koanf:"coordinator"`
 	// MinSessionTimeout is the minimum session timeout that a member may request
 	// (default 6s).
@@ -43,7 +42,8 @@ type Config struct {
 	// ConsumerAssignor is the assignor of a consumer group whose members request none:
 	// uniform, range or a plugin's (default uniform).
 	ConsumerAssignor string `koanf:"consumer_assignor"`
-	// MaxGroups is the maximum number of groups (default 100000).
+	// MaxGroups is the maximum number of groups (default 100000). A group that has
+	// only committed offsets at the start counts once a member joins it.
 	MaxGroups int `koanf:"max_groups"`
 	// MaxMembers is the maximum number of members in one group, including pending
 	// member IDs (default 5000).
@@ -72,10 +72,11 @@ type Config struct {
 	// are empty.
 	RetainClientIdentity Switch `koanf:"retain_client_identity"`
 	// OffsetsRetention is how long committed offsets are kept after the last member
-	// leaves their group (default 168h). For a topic that no member subscribes to, the
-	// time counts from the commit (KIP-211). The memory coordinator never expires
-	// offsets.
-	OffsetsRetention time.Duration `koanf:"offsets_retention"`
+	// leaves their group (default 0: until half of max_groups, of memory_budget or of the
+	// store's limit on offsets is used, and at least 168h). For a topic that no member
+	// subscribes to, the time counts from the commit (KIP-211). The memory coordinator
+	// never expires offsets.
+	OffsetsRetention time.Duration `koanf:"offsets_retention,zero"`
 	// OffsetsCheckInterval is the interval between scans for expired offsets (default
 	// 10m). It applies only to the durable coordinator.
 	OffsetsCheckInterval time.Duration `koanf:"offsets_check_interval"`
@@ -115,9 +116,8 @@ func DefaultConfig() Config {
 		MaxMemberBytes:        1 << 20,
 		MaxRosterBytes:        64 << 20,
 		MemoryBudget:          256 << 20,
-		Coordinator:           "memory",
+		Coordinator:           "durable",
 		RetainClientIdentity:  Auto,
-		OffsetsRetention:      7 * 24 * time.Hour,
 		OffsetsCheckInterval:  10 * time.Minute,
 
 		StreamsInitialRebalanceDelay: 3 * time.Second,
@@ -131,6 +131,11 @@ func (c Config) WithDefaults() Config {
 	c.ConsumerHeartbeatInterval = cmp.Or(c.ConsumerHeartbeatInterval, 5*time.Second)
 	c.ConsumerAssignor = cmp.Or(c.ConsumerAssignor, "uniform")
 	return c
+}
+
+// MinOffsetsRetention returns the time before which no committed offset expires.
+func (c Config) MinOffsetsRetention() time.Duration {
+	return cmp.Or(c.OffsetsRetention, 7*24*time.Hour)
 }
 
 // Validate returns one error for each problem in the configuration, or nil if there is
@@ -175,7 +180,7 @@ func (c Config) Validate() []error {
 	positive("max_member_bytes", c.MaxMemberBytes, c.MaxMemberBytes > 0)
 	positive("max_roster_bytes", c.MaxRosterBytes, c.MaxRosterBytes > 0)
 	positive("memory_budget", c.MemoryBudget, c.MemoryBudget > 0)
-	positive("offsets_retention", c.OffsetsRetention, c.OffsetsRetention > 0)
+	notNegative("offsets_retention", c.OffsetsRetention)
 	positive("offsets_check_interval", c.OffsetsCheckInterval, c.OffsetsCheckInterval > 0)
 	return errs
 }

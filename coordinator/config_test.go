@@ -20,7 +20,7 @@ func TestDefaultConfigIsValid(t *testing.T) {
 
 func TestValidateNamesEveryFault(t *testing.T) {
 	t.Parallel()
-	c := coordinator.Config{MaxSessionTimeout: -time.Second, MaxRebalanceTimeout: -1, InitialRebalanceDelay: -time.Minute}
+	c := coordinator.Config{MaxSessionTimeout: -time.Second, MaxRebalanceTimeout: -1, InitialRebalanceDelay: -time.Minute, OffsetsRetention: -time.Second}
 	require.EqualError(t, errors.Join(c.Validate()...), `groups.min_session_timeout: 0s is not positive
 groups.max_session_timeout: -1s is below groups.min_session_timeout, 0s
 groups.max_rebalance_timeout: -1ns is negative
@@ -33,7 +33,7 @@ groups.max_protocols: 0 is not positive
 groups.max_member_bytes: 0 is not positive
 groups.max_roster_bytes: 0 is not positive
 groups.memory_budget: 0 is not positive
-groups.offsets_retention: 0s is not positive
+groups.offsets_retention: -1s is negative
 groups.offsets_check_interval: 0s is not positive`)
 }
 

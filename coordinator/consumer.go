@@ -38,6 +38,21 @@ type Persistent interface {
 	PersistsGroups() bool
 }
 
+// Successor is the optional capability of a [Persistent] coordinator, and of a [Ledger], to tell since when groups have
+// been saved. An earlier coordinator may have lost its groups. Callers find it with [As].
+type Successor interface {
+	// Handover returns false until the groups are loaded.
+	Handover() (Handover, bool)
+}
+
+// Handover is the start of the first of the consecutive runs that have saved their groups. The zero value says that
+// groups have always been saved.
+type Handover struct {
+	Time time.Time
+	// ThisRun is set if the previous run, if there was one, is not known to have saved its groups.
+	ThisRun bool
+}
+
 // Subscriptions is the optional capability to report which topics a group consumes. Callers
 // find it with [As].
 type Subscriptions interface {

@@ -6,7 +6,5 @@ admin:
   listen: 0.0.0.0:9644
 storage:
   dir: /var/lib/kafka-gateway/data
-groups:
-  coordinator: durable
 log:
   format: json

@@ -93,8 +93,8 @@ func Plugins(modules ...fx.Option) fx.Option {
 //     never loads its groups, and clients wait or retry for ever. The test's log then has a warning.
 //   - A coordinator from memory.New needs neither a start nor a stop.
 //
-// To use the built-in durable coordinator unchanged, it is simpler to set Groups.Coordinator to "durable" with
-// [Config].
+// Without this option, the gateway has the durable coordinator. For the built-in memory coordinator, it is simpler to
+// set Groups.Coordinator to "memory" with [Config].
 func Coordinator(c coordinator.Coordinator) fx.Option {
 	return newOption(func(s *setup) { s.coordinator = &fixedCoordinator{c} })
 }

@@ -127,17 +127,13 @@ func (g *Group) isStatic(memberID string) bool {
 }
 
 // refuseUnknownMember responds to a member of a consumer group that no longer exists. Clients treat
-// Kafka's GROUP_ID_NOT_FOUND as fatal, so it is returned only if groups are persistent, where a
-// missing group must have been deleted. Otherwise the group may have been lost in a restart, and
-// UNKNOWN_MEMBER_ID makes its members rejoin.
+// Kafka's GROUP_ID_NOT_FOUND as fatal, whereas UNKNOWN_MEMBER_ID makes them rejoin. So only a member that
+// leaves a missing persistent group gets Kafka's code.
 func (g *Group) refuseUnknownMember(r coordinator.ConsumerHeartbeatRequest) Response {
-	switch {
-	case !g.env.Keep || !g.Empty(): // groups are not persistent, or a classic group has this ID
-		return responseOf(machine.UnknownMember(g.id, r.MemberID))
-	case r.Epoch < 0:
+	if g.env.Keep && g.Empty() && r.Epoch < 0 {
 		return refuse(coordinator.GroupIDNotFound, "Group %s not found.", g.id)
 	}
-	return refuse(coordinator.GroupIDNotFound, "Consumer group %s not found.", g.id)
+	return responseOf(machine.UnknownMember(g.id, r.MemberID))
 }
 
 // CheckFetch returns None if a member may fetch committed offsets, and otherwise the error code.

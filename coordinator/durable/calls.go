@@ -132,6 +132,14 @@ func (c *Coordinator) CheckFetch(ctx context.Context, group, memberID string, ep
 // PersistsGroups implements [coordinator.Persistent].
 func (c *Coordinator) PersistsGroups() bool { return true }
 
+// Handover implements [coordinator.Successor].
+func (c *Coordinator) Handover() (coordinator.Handover, bool) {
+	if store, ok := c.store.(coordinator.Successor); ok {
+		return store.Handover()
+	}
+	return coordinator.Handover{}, true
+}
+
 // SubscribedTopics implements [coordinator.Subscriptions]. It waits until the groups are loaded.
 func (c *Coordinator) SubscribedTopics(ctx context.Context, group string) []string {
 	_ = c.awaitLoad(ctx) // if the wait fails, a group that is not loaded has no topics

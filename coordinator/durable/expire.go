@@ -9,6 +9,7 @@ import (
 	"github.com/iggykafka/gateway/coordinator"
 	"github.com/iggykafka/gateway/coordinator/consumer"
 	"github.com/iggykafka/gateway/coordinator/host"
+	"github.com/iggykafka/gateway/internal/health/fullness"
 )
 
 // This file deletes committed offsets after groups.offsets_retention, and deletes the groups that
@@ -33,8 +34,9 @@ func (c *Coordinator) runExpiry() {
 // It stops at the first failure; the next scan retries.
 func (c *Coordinator) expireAll() {
 	hasShareOffsets := c.shareOffsetsLookup()
+	mayExpire := c.offsetsMayExpire()
 	for _, id := range c.host.IDs() {
-		if err := c.expireGroup(id, hasShareOffsets); err != nil {
+		if err := c.expireGroup(id, hasShareOffsets, mayExpire); err != nil {
 			if c.ctx.Err() == nil {
 				c.log.Warn("cannot check committed offsets for expiry; will retry in "+c.cfg.OffsetsCheckInterval.String(),
 					zap.String("group", id), zap.Error(err))
@@ -44,19 +46,33 @@ func (c *Coordinator) expireAll() {
 	}
 }
 
-// expireGroup deletes a group's expired offsets, and then the group itself if it has neither members
-// nor offsets.
+// offsetsMayExpire reports whether this scan deletes offsets. A group whose offsets have expired skips records when it
+// returns. So unless an operator has chosen a retention, offsets stay while less than half of each limit is used.
+func (c *Coordinator) offsetsMayExpire() bool {
+	if c.cfg.OffsetsRetention != 0 || c.host.HalfFull() {
+		return true
+	}
+	store, ok := c.store.(fullness.Reporter)
+	return ok && store.Fullness()[fullness.CommittedOffsets] >= 0.5
+}
+
+// expireGroup deletes a group's expired offsets if mayExpire is set, and then the group itself if it has neither
+// members nor offsets.
 //
 // A share group has share offsets instead of committed offsets. They are stored separately and never
 // expire. An empty share group that has share offsets is deleted only once it has been empty for the
 // retention time. That deletes the group's own state, and leaves its share offsets in the store.
-func (c *Coordinator) expireGroup(id string, hasShareOffsets func(id string) bool) error {
+func (c *Coordinator) expireGroup(id string, hasShareOffsets func(id string) bool, mayExpire bool) error {
 	now := c.clock.Now()
 	var plan expiry
 	c.host.InspectGroup(id, func(g host.Summary) { plan = c.expiryOf(g, now) })
-	keepShareGroup := plan.share && now.Sub(plan.emptySince) < c.cfg.OffsetsRetention && hasShareOffsets(id)
-	if !plan.scan || keepShareGroup {
+	retained := !mayExpire || now.Sub(plan.emptySince) < c.cfg.MinOffsetsRetention()
+	keepShareGroup := plan.share && retained && hasShareOffsets(id)
+	if !plan.scan || keepShareGroup || !mayExpire && !plan.idle {
 		return nil
+	}
+	if !mayExpire {
+		plan.before = time.Unix(0, 0) // expire nothing; only count the offsets
 	}
 	// ExpireOffsets deletes the expired offsets, and returns how many the group has left.
 	remaining, err := c.store.ExpireOffsets(c.ctx, id, plan.before, plan.keep)
@@ -105,7 +121,7 @@ func (c *Coordinator) expiryOf(g host.Summary, now time.Time) expiry {
 	listing := g.List()
 	switch {
 	case listing.State == coordinator.Empty && g.Idle(): // no members and no pending member IDs
-		plan := expiry{scan: true, idle: true, share: listing.Type == coordinator.TypeShare, emptySince: g.EmptySince(), before: now.Add(-c.cfg.OffsetsRetention)}
+		plan := expiry{scan: true, idle: true, share: listing.Type == coordinator.TypeShare, emptySince: g.EmptySince(), before: now.Add(-c.cfg.MinOffsetsRetention())}
 		if listing.ProtocolType != "" && plan.emptySince.After(plan.before) {
 			plan.before = time.Unix(0, 0) // expire nothing; only count the offsets
 		}
@@ -113,13 +129,13 @@ func (c *Coordinator) expiryOf(g host.Summary, now time.Time) expiry {
 	case listing.Type == coordinator.TypeShare: // the members of a share group commit no offsets
 	case listing.GroupType() != coordinator.TypeClassic: // a consumer or streams group
 		topics := g.SubscribedTopics()
-		return expiry{scan: true, before: now.Add(-c.cfg.OffsetsRetention), keep: func(topic string) bool {
+		return expiry{scan: true, before: now.Add(-c.cfg.MinOffsetsRetention()), keep: func(topic string) bool {
 			_, found := slices.BinarySearch(topics, topic)
 			return found
 		}}
 	case listing.State == coordinator.Stable && listing.ProtocolType == consumerProtocol:
 		if topics, ok := subscribedTopics(g.(*consumer.Group).Describe().Members); ok {
-			return expiry{scan: true, before: now.Add(-c.cfg.OffsetsRetention), keep: func(topic string) bool { return topics[topic] }}
+			return expiry{scan: true, before: now.Add(-c.cfg.MinOffsetsRetention()), keep: func(topic string) bool { return topics[topic] }}
 		}
 	}
 	return expiry{}

@@ -84,7 +84,7 @@ func TestEmptyShareGroupKeepsItsNameUntilItIsDeleted(t *testing.T) {
 		synctest.Wait()
 		require.Nil(t, ledger.State("g"))
 		require.Zero(t, c.Count().Bytes)
-		require.Equal(t, coordinator.GroupIDNotFound, c.ShareHeartbeat(t.Context(), shareRequest("a", joined.Epoch)).Code)
+		require.Equal(t, coordinator.UnknownMemberID, c.ShareHeartbeat(t.Context(), shareRequest("a", joined.Epoch)).Code)
 		require.Zero(t, c.ConsumerHeartbeat(t.Context(), consumerRequest("b", 0, 1)).Code)
 	})
 }

@@ -22,6 +22,7 @@ type entry struct {
 	mu        sync.Mutex
 	removed   bool // the entry is no longer in the map, so callers must look the group up again
 	stored    bool // the metadata store may hold a saved state for the group
+	leftover  leftover
 	machine   machine.Machine
 	lastCall  group.Call                       // the most recently issued call number
 	waiting   map[group.Call]chan group.Effect // the calls that wait for a response
@@ -102,10 +103,11 @@ func (c *Host) lockOrCreateGroup(id string) (*entry, limit) {
 // up the memory budget. Its last eighth is therefore kept for the existing groups, which shrink when
 // their members stop, and must be able to grow again when those return.
 func (c *Host) limitOnNewGroups() limit {
+	groups, bytes := c.limitedUse()
 	switch {
-	case len(c.groups) >= c.cfg.MaxGroups:
+	case groups >= c.cfg.MaxGroups:
 		return tooManyGroups
-	case c.persister != nil && c.totals.bytes.Load() >= c.cfg.MemoryBudget-c.cfg.MemoryBudget/8:
+	case c.persister != nil && bytes >= c.cfg.MemoryBudget-c.cfg.MemoryBudget/8:
 		return nearMemoryBudget
 	}
 	return ""
@@ -129,6 +131,9 @@ func (c *Host) unlockUnchanged(e *entry) { c.finishAndUnlock(e, e.stats(), group
 // deadline. Each call waits on its own channel, so only the calls that get a response are woken.
 func (c *Host) afterStep(e *entry, before group.Mark, reserved group.Usage, effects []group.Effect) {
 	c.updateTotals(e, before, reserved)
+	if !e.machine.Idle() {
+		c.totals.leftovers.remove(&e.leftover)
+	}
 	for _, eff := range c.queueSaveIfNeeded(e, effects) {
 		e.respond(eff)
 	}
@@ -169,6 +174,7 @@ func (e *entry) respond(eff group.Effect) {
 // drop deletes a locked entry from the map.
 func (c *Host) drop(e *entry) {
 	e.removed = true
+	c.totals.leftovers.remove(&e.leftover)
 	c.mu.Lock()
 	delete(c.groups, e.id)
 	c.recordMapChange()

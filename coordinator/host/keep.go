@@ -84,9 +84,13 @@ func (c *Host) Restore(id string, state []byte) error {
 	// group that does not exist, and the zero Usage says that no capacity was reserved.
 	before := group.Mark{State: coordinator.Dead, Rebalances: g.Mark().Rebalances}
 	c.totals.commitReservation(group.Usage{}, before, g.Mark())
+	e := &entry{id: id, machine: g, stored: len(state) > 0, downtime: c.downtime()}
+	if !e.stored {
+		e.leftover = c.totals.leftovers.add(g.Mark().Usage.Bytes)
+	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.groups[id] = &entry{id: id, machine: g, stored: len(state) > 0, downtime: c.downtime()}
+	c.groups[id] = e
 	c.recordMapChange()
 	c.listings.changed() // invalidates the cached result of List
 	return err
@@ -101,6 +105,7 @@ func (c *Host) Reset() {
 		// Subtract the group from the totals, by reversing what Restore did.
 		dead := group.Mark{State: coordinator.Dead, Rebalances: e.stats().Rebalances}
 		c.totals.commitReservation(group.Usage{}, e.stats(), dead)
+		c.totals.leftovers.remove(&e.leftover)
 	}
 	clear(c.groups)
 	c.recordMapChange()

@@ -199,9 +199,8 @@ func (c *Host) abandoned() map[string]group.Mark {
 // before a limit refuses a request.
 func (c *Host) Fullness() fullness.Ratios {
 	c.mu.RLock()
-	groups := len(c.groups)
+	groups, bytes := c.limitedUse()
 	c.mu.RUnlock()
-	bytes := c.totals.bytes.Load()
 	if c.persister == nil {
 		for _, stats := range c.abandoned() {
 			groups--

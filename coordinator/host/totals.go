@@ -14,6 +14,7 @@ type totals struct {
 	bytes      atomic.Int64
 	rebalances atomic.Uint64
 	groups     [len(states)]atomic.Int64 // the number of groups in each state, in the order of states
+	leftovers  leftovers                 // they are included in the other counters
 }
 
 // states lists the states of an existing group of any type.
@@ -29,7 +30,7 @@ func (t *totals) reserve(cfg *coordinator.Config, u group.Usage) group.Usage {
 	if !addWithinLimit(&t.members, int64(u.Members), int64(cfg.MaxTotalMembers)) {
 		return group.Usage{}
 	}
-	if !addWithinLimit(&t.bytes, u.Bytes, cfg.MemoryBudget) {
+	if !addWithinLimit(&t.bytes, u.Bytes, cfg.MemoryBudget+t.leftovers.bytes.Load()) {
 		t.members.Add(-int64(u.Members))
 		return group.Usage{}
 	}

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"strings"
 	"time"
 
 	"github.com/iggykafka/gateway/coordinator"
@@ -167,7 +166,7 @@ func attemptHeartbeat[M machine.Machine](
 	joins := epoch == coordinator.JoinEpoch
 	e := c.lockGroup(id)
 	if e == nil && !joins {
-		return c.respondUnknownGroup(t, id, epoch), nil
+		return c.respondUnknownGroup(id, epoch), nil
 	} else if e == nil {
 		var reached limit
 		if e, reached = c.lockOrCreateGroup(id); e == nil {
@@ -185,7 +184,7 @@ func attemptHeartbeat[M machine.Machine](
 	case hasType && !g.Empty(): // the group exists, and has type t
 		outcome = step(g, now)
 	case !joins && e.machine.Empty():
-		outcome = c.respondUnknownGroup(t, id, epoch)
+		outcome = c.respondUnknownGroup(id, epoch)
 	case !joins && convertible: // only the group's offsets have survived a restart
 		outcome = noMembers(id)
 	case e.machine.Empty(), convertible: // a member joins: create the group, and keep it if the join succeeds
@@ -206,16 +205,13 @@ func attemptHeartbeat[M machine.Machine](
 }
 
 // respondUnknownGroup responds to a member of a group that does not exist. Clients treat Kafka's
-// GROUP_ID_NOT_FOUND as fatal, so it is returned only if groups are persistent, in which case the
-// group must have been deleted. Otherwise a restart may have lost it, and its members must rejoin.
-func (c *Host) respondUnknownGroup(t groupType, id string, epoch int32) machine.Outcome {
-	switch {
-	case c.persister == nil:
-		return noMembers(id)
-	case epoch < 0: // the member is leaving
+// GROUP_ID_NOT_FOUND as fatal. But even a persistent group is missing after a change of coordinator, a restore or a
+// failover to a replica, and its members must then rejoin. So only a member that is leaving gets that code.
+func (c *Host) respondUnknownGroup(id string, epoch int32) machine.Outcome {
+	if c.persister != nil && epoch < 0 {
 		return machine.Refuse(coordinator.GroupIDNotFound, "Group %s not found.", id)
 	}
-	return machine.Refuse(coordinator.GroupIDNotFound, "%s%s group %s not found.", strings.ToUpper(t.name[:1]), t.name[1:], id)
+	return noMembers(id)
 }
 
 // noMembers returns UNKNOWN_MEMBER_ID, which makes the sender of a heartbeat rejoin.

@@ -107,12 +107,15 @@ type OffsetsRequest struct {
 	// count as pending, so a consumer that takes over the partitions after the check
 	// cannot miss them.
 	CheckMember func(context.Context) Code
-	// VolatileGroup reports that the group loses its members when the gateway restarts. Offsets
-	// of records consumed before a restart then get UnknownMemberID, and the producer must abort.
+	// VolatileGroup reports that the group may have lost its members when the gateway restarted. Offsets
+	// of records consumed before the restart then get UnknownMemberID, and the producer must abort.
 	VolatileGroup bool
+	// SavedSince is the time from which the group has been saved. If a transaction from before that time was still
+	// open at the restart, the group is treated as volatile.
+	SavedSince time.Time
 	// MemberID names the consumer that has read the records, if the request does.
 	MemberID string
-	// SelfAssigned reports that the request names no member, and that the volatile group has none.
+	// SelfAssigned reports that the request names no member, and that the group has none.
 	SelfAssigned bool
 }
 

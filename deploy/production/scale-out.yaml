@@ -21,8 +21,6 @@ admin:
   basic_auth: true
 topics:
   auto_create: false
-groups:
-  coordinator: durable
 log:
   format: json
 storage:

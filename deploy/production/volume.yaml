@@ -20,8 +20,6 @@ admin:
 topics:
   auto_create: false
   accept_any_replication_factor: true # the volume provides the copies
-groups:
-  coordinator: durable
 log:
   format: json
 storage:

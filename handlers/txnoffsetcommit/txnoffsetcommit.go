@@ -47,8 +47,7 @@ const partitionMemory = 512
 // New returns the handler. With a nil transaction coordinator, the API is not advertised.
 // A malformed request closes the connection, because there is no top-level error code.
 func New(txns transaction.Coordinator, groups coordinator.CommitChecker, topics backend.Topics, limits settings.Offsets) handler.Handler {
-	persistent, ok := coordinator.As[coordinator.Persistent](groups)
-	c := committer{txns: txns, groups: groups, topics: topics, limits: limits, groupsInMemory: !ok || !persistent.PersistsGroups()}
+	c := committer{txns: txns, groups: groups, topics: topics, limits: limits, handover: handoverOf(groups)}
 	return handler.For(0, 6, handler.CloseConnection, c.commit, handler.RunsOn(handler.Coordinator),
 		handler.HiddenIf(txns == nil),
 		handler.Authorizes(txnapi.IDCheck, groupapi.MemberCheck, topicadmin.TopicCheck(kmsg.ACLOperationRead)))
@@ -59,9 +58,19 @@ type committer struct {
 	groups coordinator.CommitChecker
 	topics backend.Topics
 	limits settings.Offsets
-	// groupsInMemory is set if the group coordinator keeps members only in memory, and so loses
-	// them in a restart.
-	groupsInMemory bool
+	// handover tells since when groups have been saved. It returns false while that is unknown.
+	handover func() (coordinator.Handover, bool)
+}
+
+// handoverOf returns the function that tells since when a coordinator's groups have been saved. One that keeps
+// members only in memory has lost them at the start of every run.
+func handoverOf(groups coordinator.CommitChecker) func() (coordinator.Handover, bool) {
+	persistent, ok := coordinator.As[coordinator.Persistent](groups)
+	inMemory := !ok || !persistent.PersistsGroups()
+	if successor, ok := coordinator.As[coordinator.Successor](groups); ok && !inMemory {
+		return successor.Handover
+	}
+	return func() (coordinator.Handover, bool) { return coordinator.Handover{ThisRun: inMemory}, true }
 }
 
 func (c committer) commit(ctx context.Context, call handler.Call, req *kmsg.TxnOffsetCommitRequest) (*kmsg.TxnOffsetCommitResponse, error) {
@@ -75,20 +84,7 @@ func (c committer) commit(ctx context.Context, call handler.Call, req *kmsg.TxnO
 		return resp, nil
 	}
 	inStore := storewait.Begin(&call)
-	// If the group coordinator forgets its members in a restart (VolatileGroup), the transaction coordinator refuses
-	// the offsets of records that were consumed before a restart. MemberID and SelfAssigned tell it who has consumed
-	// them. SelfAssigned means that the request names no member, and that the group has none.
-	code := c.txns.CommitOffsets(ctx, transaction.OffsetsRequest{
-		ID:            req.TransactionalID,
-		Producer:      transaction.Producer{ID: req.ProducerID, Epoch: req.ProducerEpoch},
-		Group:         req.Group,
-		Offsets:       offsets,
-		AddGroup:      req.Version >= addsGroupSince,
-		VolatileGroup: c.groupsInMemory,
-		MemberID:      req.MemberID,
-		SelfAssigned:  c.groupsInMemory && req.MemberID == "" && c.checkCommit(ctx, req, offsets) == coordinator.None,
-		CheckMember:   func(ctx context.Context) transaction.Code { return transaction.Code(c.checkMember(ctx, req, offsets)) },
-	})
+	code := c.addOffsets(ctx, req, offsets)
 	inStore.End()
 	for _, to := range codes {
 		// txnapi.Errors says which newer error codes the client knows. AddCode replaces the codes
@@ -97,6 +93,30 @@ func (c committer) commit(ctx context.Context, call handler.Call, req *kmsg.TxnO
 		*to = codeForVersion(req.Version, txnapi.Errors{TransactionAbortable: req.Version >= abortableSince}.AddCode(code))
 	}
 	return resp, nil
+}
+
+// addOffsets passes the offsets to the transaction coordinator.
+//
+// If a restart has lost the group's members, that coordinator refuses the offsets of records that were consumed before
+// it. MemberID and SelfAssigned tell it who has consumed them.
+func (c committer) addOffsets(ctx context.Context, req *kmsg.TxnOffsetCommitRequest, offsets []transaction.Offset) transaction.Code {
+	handover, loaded := c.handover()
+	if !loaded {
+		return transaction.CoordinatorLoadInProgress
+	}
+	mayHaveLostMembers := handover != coordinator.Handover{}
+	return c.txns.CommitOffsets(ctx, transaction.OffsetsRequest{
+		ID:            req.TransactionalID,
+		Producer:      transaction.Producer{ID: req.ProducerID, Epoch: req.ProducerEpoch},
+		Group:         req.Group,
+		Offsets:       offsets,
+		AddGroup:      req.Version >= addsGroupSince,
+		VolatileGroup: handover.ThisRun,
+		SavedSince:    handover.Time,
+		MemberID:      req.MemberID,
+		SelfAssigned:  mayHaveLostMembers && req.MemberID == "" && c.checkCommit(ctx, req, offsets) == coordinator.None,
+		CheckMember:   func(ctx context.Context) transaction.Code { return transaction.Code(c.checkMember(ctx, req, offsets)) },
+	})
 }
 
 // codeForVersion replaces an error code that clients of an old version would treat as fatal with

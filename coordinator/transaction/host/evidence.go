@@ -30,7 +30,9 @@ type (
 // Old input is a record that a consumer read with a membership from before the restart. A consumer is trusted once it
 // is known to hold none, as after it has aborted and rewound.
 type evidence struct {
-	restart   time.Time
+	restart time.Time
+	// firstOpen is when the oldest transaction began that was open at the restart. It is zero if none was.
+	firstOpen time.Time
 	atRestart *snapshot
 	seed      maphash.Seed
 
@@ -68,15 +70,30 @@ type sending struct {
 	trusted  bool      // its consumer holds no input from before the restart
 }
 
-func newEvidence(restart time.Time, inputs Inputs, background *tasks.Group) *evidence {
+func newEvidence(restart, firstOpen time.Time, inputs Inputs, background *tasks.Group) *evidence {
 	trusted, _ := simplelru.NewLRU[consumerKey, time.Time](maxEvidence, nil) // fails only without a size
 	partitions, _ := simplelru.NewLRU[inputKey, *groupInput](maxEvidence, nil)
 	v := &evidence{
-		restart: restart, seed: maphash.MakeSeed(), snapshots: snapshots{inputs: inputs, tasks: background},
+		restart: restart, firstOpen: firstOpen, seed: maphash.MakeSeed(), snapshots: snapshots{inputs: inputs, tasks: background},
 		losses: map[groupKey]loss{}, trusted: trusted, partitions: partitions,
 	}
 	v.atRestart = v.snapshots.request()
 	return v
+}
+
+// firstOpen returns when the oldest of the ongoing transactions began, or the zero time.
+func firstOpen(states map[string]*state.State) (first time.Time) {
+	for _, s := range states {
+		if s.Phase == transaction.Ongoing && (first.IsZero() || s.Started.Before(first)) {
+			first = s.Started
+		}
+	}
+	return first
+}
+
+// openBefore reports whether a transaction that began before a time was still open at the restart.
+func (v *evidence) openBefore(t time.Time) bool {
+	return !v.firstOpen.IsZero() && v.firstOpen.Before(t)
 }
 
 // awaitSnapshot waits for the snapshot of the restart, for at most snapshotWait.

@@ -11,7 +11,7 @@ import (
 )
 
 // This file protects exactly-once processing when the gateway restarts and loses its groups, as it
-// does with the memory group coordinator.
+// does with the memory group coordinator, and once when a persistent coordinator replaces that one.
 //
 // A consume-transform-produce application reads records (its "input"), writes results in a
 // transaction, and commits the input's offsets in that same transaction. Suppose that:
@@ -116,13 +116,14 @@ type inputCheck struct {
 }
 
 // newInputCheck returns the check of a request that leads to the state next. It returns false if
-// the group survives restarts, or if no producer is older than the restart.
+// no producer is older than the restart, or if the group has survived every restart that an open transaction has.
 func (h *Host) newInputCheck(e *entry, r transaction.OffsetsRequest, next *state.State) (inputCheck, bool) {
-	if !r.VolatileGroup || h.evidence.Load() == nil {
+	v := h.evidence.Load()
+	if v == nil || !r.VolatileGroup && !v.openBefore(r.SavedSince) {
 		return inputCheck{}, false
 	}
 	return inputCheck{
-		request: r, producer: &e.input, evidence: h.evidence.Load(), pending: &h.pending,
+		request: r, producer: &e.input, evidence: v, pending: &h.pending,
 		began: next.Started, late: time.Since(h.started) >= h.cfg.MaxTimeout,
 	}, true
 }

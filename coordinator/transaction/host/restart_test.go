@@ -2,6 +2,7 @@ package host_test
 
 import (
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -97,4 +98,28 @@ func TestFirstOffsetsLongAfterARestart(t *testing.T) {
 			})
 		})
 	}
+}
+
+// The groups have been saved since the first restart. The second loses none of them, but the transaction has outlived
+// its consumer's membership all the same.
+func TestTransactionFromBeforeAChangeOfCoordinatorMustAbortAfterAnyRestart(t *testing.T) {
+	run(t, func(f *fixture) {
+		f.ok(f.write(p0))
+		time.Sleep(time.Second)
+		f.crash()
+		savedSince := time.Now()
+		send := func(offset int64) transaction.Code {
+			r := f.offsets(offset)
+			r.SavedSince = savedSince
+			return f.host.CommitOffsets(f.Context(), r)
+		}
+		time.Sleep(time.Second)
+		f.crash()
+		require.Equal(f, transaction.UnknownMemberID, send(5))
+		f.ok(f.end(false, false))
+
+		f.ok(f.write(p0))
+		f.crash()
+		f.ok(send(6))
+	})
 }

@@ -17,7 +17,7 @@ import (
 // coordinator could load groups that are outdated by the time of its own promotion, or expire the offsets of a group
 // whose members it does not know.
 func Ledger(b backend.Backend) coordinator.Ledger {
-	r, store := scaleout.RolesOf(b), &retainingLedger{Ledger: b, entries: b}
+	r, store := scaleout.RolesOf(b), &retainingLedger{Ledger: b, backend: b}
 	if r == nil {
 		return store
 	}
@@ -25,7 +25,7 @@ func Ledger(b backend.Backend) coordinator.Ledger {
 }
 
 type ledger struct {
-	store    coordinator.Ledger
+	*retainingLedger
 	promoted *atomic.Bool
 }
 
@@ -33,19 +33,19 @@ func (l ledger) EachGroup(ctx context.Context, each func(group string, state []b
 	if !l.promoted.Load() {
 		return backend.ErrNotController
 	}
-	return l.store.EachGroup(ctx, each)
+	return l.retainingLedger.EachGroup(ctx, each)
 }
 
 func (l ledger) SaveGroup(ctx context.Context, group string, state []byte) error {
 	if !l.promoted.Load() {
 		return backend.ErrNotController
 	}
-	return l.store.SaveGroup(ctx, group, state)
+	return l.retainingLedger.SaveGroup(ctx, group, state)
 }
 
 func (l ledger) ExpireOffsets(ctx context.Context, group string, before time.Time, keep func(topic string) bool) (int, error) {
 	if !l.promoted.Load() {
 		return 0, backend.ErrNotController
 	}
-	return l.store.ExpireOffsets(ctx, group, before, keep)
+	return l.retainingLedger.ExpireOffsets(ctx, group, before, keep)
 }

@@ -8,47 +8,91 @@ import (
 
 	"github.com/iggykafka/gateway/coordinator"
 	"github.com/iggykafka/gateway/core/backend"
+	"github.com/iggykafka/gateway/internal/health/fullness"
 	"github.com/iggykafka/gateway/internal/storage/format"
 )
 
 // A coordinator that does not persist groups leaves no record of when their members left. After a
 // switch to one that does, the age of a commit says nothing about whether its group is in use. The
-// retention of offsets therefore counts from the switch at the earliest.
+// retention of offsets therefore counts from the switch at the earliest. The time of the switch also tells which
+// transactions have outlived their consumers' groups.
 
 // retentionStart names the entry that holds the time of the switch, in ms since the epoch.
 const retentionStart = "start"
 
-// retainingLedger expires no offset until one retention has passed since the switch.
+// retainingLedger knows the time of the switch, and expires no offset until one retention has passed since then.
 type retainingLedger struct {
 	coordinator.Ledger
-	entries backend.Entries
-	// loaded is when the groups were loaded, in ms since the epoch. If no time of a switch is stored, this is that
-	// time. ExpireOffsets stores it, and not EachGroup, so that groups also load from a store that cannot write.
-	loaded atomic.Int64
+	backend  backend.Backend
+	handover atomic.Pointer[coordinator.Handover] // nil until it has been read
+	stored   atomic.Bool                          // the store has the handover's time
+}
+
+// Handover implements coordinator.Successor.
+func (l *retainingLedger) Handover() (coordinator.Handover, bool) {
+	if h := l.handover.Load(); h != nil {
+		return *h, true
+	}
+	return coordinator.Handover{}, false
+}
+
+// Fullness implements fullness.Reporter.
+func (l *retainingLedger) Fullness() fullness.Ratios {
+	if limits, ok := backend.As[fullness.Reporter](l.backend); ok {
+		return limits.Fullness()
+	}
+	return nil
 }
 
 func (l *retainingLedger) EachGroup(ctx context.Context, each func(group string, state []byte) error) error {
-	l.loaded.CompareAndSwap(0, time.Now().UnixMilli())
+	h, err := l.readHandover(ctx)
+	if err != nil {
+		return err
+	}
+	_ = l.storeHandover(ctx, h) // groups also load from a store that cannot write; ExpireOffsets tries again
 	return l.Ledger.EachGroup(ctx, each)
 }
 
 func (l *retainingLedger) ExpireOffsets(ctx context.Context, group string, before time.Time, keep func(topic string) bool) (int, error) {
-	stored, err := l.entries.Entries(ctx, format.KindOffsetsRetention)
+	h, err := l.readHandover(ctx)
 	if err != nil {
 		return 0, err
 	}
-	start, err := strconv.ParseInt(string(stored[retentionStart]), 10, 64)
-	if err != nil {
-		l.loaded.CompareAndSwap(0, time.Now().UnixMilli())
-		start = l.loaded.Load()
-		if err := l.entries.ChangeEntries(ctx, format.KindOffsetsRetention, map[string][]byte{retentionStart: strconv.AppendInt(nil, start, 10)}); err != nil {
-			return 0, err
-		}
+	if err := l.storeHandover(ctx, h); err != nil {
+		return 0, err
 	}
-	if before.UnixMilli() < start {
+	if before.Before(h.Time) {
 		before = time.Unix(0, 0) // only count the offsets
 	}
 	return l.Ledger.ExpireOffsets(ctx, group, before, keep)
+}
+
+// readHandover returns the stored time of the switch. If there is none, the switch is now.
+func (l *retainingLedger) readHandover(ctx context.Context) (coordinator.Handover, error) {
+	if h, ok := l.Handover(); ok {
+		return h, nil
+	}
+	entries, err := l.backend.Entries(ctx, format.KindOffsetsRetention)
+	if err != nil {
+		return coordinator.Handover{}, err
+	}
+	h := coordinator.Handover{Time: time.Now(), ThisRun: true}
+	if ms, err := strconv.ParseInt(string(entries[retentionStart]), 10, 64); err == nil {
+		h = coordinator.Handover{Time: time.UnixMilli(ms)}
+	}
+	l.handover.CompareAndSwap(nil, &h)
+	return *l.handover.Load(), nil
+}
+
+// storeHandover stores the time of a switch that began this run, unless it has done so.
+func (l *retainingLedger) storeHandover(ctx context.Context, h coordinator.Handover) error {
+	if !h.ThisRun || l.stored.Load() {
+		return nil
+	}
+	ms := strconv.AppendInt(nil, h.Time.UnixMilli(), 10)
+	err := l.backend.ChangeEntries(ctx, format.KindOffsetsRetention, map[string][]byte{retentionStart: ms})
+	l.stored.Store(err == nil)
+	return err
 }
 
 // forgetSwitch deletes the time of an earlier switch.

@@ -76,3 +76,27 @@ func TestStoredTimeOfTheSwitch(t *testing.T) {
 		require.False(t, s.keeps(durable.Module, 90*time.Second))
 	})
 }
+
+func TestLedgerKnowsTheRunOfTheSwitch(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newStore(t)
+		load := func() coordinator.Handover {
+			l := Ledger(s.Backend)
+			_, known := l.(coordinator.Successor).Handover()
+			require.False(t, known)
+			require.NoError(t, l.EachGroup(t.Context(), func(string, []byte) error { return nil }))
+			h, known := l.(coordinator.Successor).Handover()
+			require.True(t, known)
+			return h
+		}
+		first := load()
+		require.True(t, first.ThisRun)
+		time.Sleep(time.Second)
+		second := load()
+		require.False(t, second.ThisRun)
+		require.True(t, first.Time.Equal(second.Time))
+
+		s.keeps(memory.Module, time.Second)
+		require.True(t, load().ThisRun)
+	})
+}

@@ -148,6 +148,7 @@ func TestConsoleAcceptsThePasswordsThatListenersAccept(t *testing.T) {
 	} {
 		t.Run(mechanisms, func(t *testing.T) {
 			g := runWithLogin(t, gatewaytest.Iggy(iggytest.StandIn(t).Address(), "orders"),
+				gatewaytest.Config(func(c *app.Config) { c.SASL.Plain.Passwords = "iggy" }),
 				gatewaytest.Listener("users", server.ListenerConfig{Protocol: "SASL_PLAINTEXT", Mechanisms: strings.Fields(mechanisms)}, new(string)))
 			g.as(t, "alice", "/console/", want.scram)
 			response, _ := g.send(t, iggytest.Username, iggytest.Password, "/console/")

@@ -45,7 +45,6 @@ func Translate(environ []string, keys map[string]string, host Host) (container.T
 	t.refuseSecurity()
 	t.refuseFiles()
 	t.refuseSeveralBrokers()
-	t.set("groups.coordinator", "durable", variable{}) // Kafka keeps a group whose members have stopped
 	t.listeners()
 	t.authorizer()
 	t.storage()

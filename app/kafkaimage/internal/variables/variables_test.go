@@ -33,7 +33,7 @@ func translate(variables string) (map[string]string, error) {
 
 func TestTranslate(t *testing.T) {
 	for _, c := range []struct{ variables, want string }{
-		{"PORT=tcp://10.0.0.1:1", "listen=0.0.0.0:9092 advertise=localhost:9092 storage.dir=/bitnami/kafka/data groups.coordinator=durable ignored="},
+		{"PORT=tcp://10.0.0.1:1", "listen=0.0.0.0:9092 advertise=localhost:9092 storage.dir=/bitnami/kafka/data ignored="},
 		{"CFG_NODE_ID=0 & BROKER_ID=3", "advertise=box:9092 node_id=0"},
 		{"GROUP_MIN_SESSION_TIMEOUT_MS=0 & CREATE_TOPICS=a:2:1:", "min_session=1ms startup_topics.a.partitions=2"},
 		{"BROKER_ID=-1", "node_id= ignored=KAFKA_BROKER_ID"},

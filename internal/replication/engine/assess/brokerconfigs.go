@@ -193,7 +193,7 @@ func (c brokerConfig) remedy(target cluster.BrokerConfigs, value string) string 
 		return fmt.Sprintf("set this in the target's server.properties: %s=%s", c.name, value)
 	}
 	remedy := fmt.Sprintf("configure the target with %s: %s%s", c.gatewayKey, c.settable(value), c.unit)
-	// A gateway's default group coordinator, memory, never expires offsets, and reports that as MaxInt32. The retention
+	// A gateway's memory coordinator never expires offsets, and reports that as MaxInt32. The retention
 	// takes effect only with the durable coordinator.
 	if c.name == offsetsRetention && target.Effective.Int(c.name) == math.MaxInt32 {
 		remedy += " and groups.coordinator: durable"
