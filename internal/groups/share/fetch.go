@@ -282,7 +282,7 @@ func (f *fetch) next(p *partition, c *window.Claim) (offset int64, ok bool) {
 		expired := w.Expire(c.Config, c.Now)
 		if !f.service.saver.fits(0) {
 			c.MaxLocks, c.Exact = min(c.MaxLocks, locksAtStateLimit), true
-			if w.InFlight() > 0 {
+			if w.InFlight() > w.Kept(c.Config) { // kept records may never finish, so new ones do not wait for them
 				c.MaxLocks = 0 // the state may only shrink
 			}
 		}

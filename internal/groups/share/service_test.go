@@ -273,6 +273,24 @@ func TestStateLimit(t *testing.T) {
 	require.ErrorIs(t, f.fetch(0).Err, ErrStateLimit)
 }
 
+func TestAKeptRecordBlocksNoOthersAtTheStateLimit(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := newFixture(t, nil)
+		f.saver.limit = 0
+		f.produce("bad")
+		for count := 1; count <= 5; count++ {
+			f.acquires(fmt.Sprintf("[{{0 0} %d}]", count))
+			require.NoError(t, f.ack(0, 0, window.Release))
+		}
+		f.produce(make([]string, 50)...)
+		f.acquires("[{{1 15} 1}]")
+		require.NoError(t, f.ack(1, 14, window.Accept))
+		require.Empty(t, f.fetch(0).Acquired)
+		require.NoError(t, f.ack(15, 15, window.Accept))
+		f.acquires("[{{16 30} 1}]")
+	})
+}
+
 func TestDeadLetters(t *testing.T) {
 	const headers = " topic=jobs partition=0 offset=%d group=g delivery.count=1 message=Offset rejected by client."
 	large := []byte(strings.Repeat("b", 1000))
