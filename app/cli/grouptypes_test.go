@@ -175,6 +175,38 @@ func TestShareGroup(t *testing.T) {
 	}
 }
 
+func TestDescribeAndTheConsoleShowKeptJobs(t *testing.T) {
+	t.Parallel()
+	const deliveryLimit = 5
+	f := newGroupFixture(t, "durable")
+	f.words("groups reset queue --share --topic orders --to-earliest --execute")
+	require.NotContains(t, f.words("groups describe queue"), "kept")
+	require.NotContains(t, f.page("/console/group?name=queue"), "kept")
+
+	worker, err := kgo.NewClient(kgo.SeedBrokers(f.addr), kgo.ShareGroup("queue"), kgo.ConsumeTopics("orders"), kgo.FetchMaxWait(50*time.Millisecond))
+	require.NoError(t, err)
+	defer worker.Close()
+	for kept := map[int32]bool{}; len(kept) < 2; { // the first job of each partition fails
+		for _, job := range worker.PollFetches(t.Context()).Records() {
+			if job.Offset > 0 {
+				job.Ack(kgo.AckAccept)
+				continue
+			}
+			job.Ack(kgo.AckRelease)
+			if job.DeliveryCount() >= deliveryLimit {
+				kept[job.Partition] = true
+			}
+		}
+		require.NoError(t, worker.FlushAcks(t.Context()))
+	}
+	worker.Close()
+	f.produce(t, "orders", 0, 1)
+
+	require.Contains(t, f.words("groups describe queue"), " lag 3 kept 2 ")
+	require.Regexp(t, `"lag": ?3, ?"kept": ?2`, f.words("groups describe queue --json"))
+	require.Contains(t, f.page("/console/group?name=queue"), " 3 lag in 2 partitions 2 kept after failures ")
+}
+
 func TestIDWithBothKindsOfOffsets(t *testing.T) {
 	t.Parallel()
 	f := newGroupFixture(t, "memory")
