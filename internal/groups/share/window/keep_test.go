@@ -79,6 +79,21 @@ func TestKeptRecordsCrowdOthersOutOnlyWhileSomeSucceed(t *testing.T) {
 	require.EqualValues(t, 2, q.Kept(q.cfg))
 }
 
+func TestAnOutageDropsOnlyAFewRecordsFromACrowdedWindow(t *testing.T) {
+	q := newQueue(t)
+	q.cfg.MaxLocks = 2
+	q.run(0, Release, Release)
+	const outageBegins = 100
+	for offset := int64(1); offset < outageBegins; offset++ {
+		q.run(offset, Accept)
+	}
+	for i := range int64(maxSuccesses + 1) {
+		q.run(outageBegins+i, Release, Release)
+	}
+	require.EqualValues(t, 2, q.Kept(q.cfg))
+	require.EqualValues(t, -1, q.take("a"), "the other records wait in the log")
+}
+
 func TestOnlyARecordThatIsNeverAcknowledgedIsDropped(t *testing.T) {
 	q := newQueue(t)
 	q.run(0, Release)
