@@ -44,7 +44,7 @@ func TestSecurityPages(t *testing.T) {
 	}
 	create, rest, _ := strings.Cut(task(t, "certificates"), "## Issue a client certificate")
 	mutual, renew, _ := strings.Cut(rest, "## Renew a certificate")
-	secure, _, _ := strings.Cut(task(t, "secure"), "## SASL for tests")
+	secure, _, _ := strings.Cut(task(t, "secure"), "## Accept OAuth tokens") // that needs an identity provider
 	grant, revoke, _ := strings.Cut(task(t, "users-and-acls"), "## Revoke access")
 
 	script, err := os.ReadFile("../../deploy/production/credentials.sh")
