@@ -167,7 +167,9 @@ func TestListenerWithoutProtocolIsRefusedBesideAuthentication(t *testing.T) {
 		public + sasl:                        "protocol",
 		public + "sasl.users_file=users":     "protocol",
 		public + sasl + "protocol=PLAINTEXT": "",
-		"protocol=SASL_PLAINTEXT listeners.more.listen=10.0.0.1:1": "listeners.more.protocol",
+		public + sasl + "protocol=":          "protocol",
+		"protocol=SASL_PLAINTEXT listeners.more.listen=10.0.0.1:1 listeners.more.protocol=": "listeners.more.protocol",
+		"protocol=SASL_PLAINTEXT listeners.more.listen=10.0.0.1:1":                          "listeners.more.protocol",
 	} {
 		flags := map[string]string{}
 		for setting := range strings.FieldsSeq(settings) {
@@ -184,6 +186,15 @@ func TestListenerWithoutProtocolIsRefusedBesideAuthentication(t *testing.T) {
 	}
 }
 
+func TestOpenListenerIsAdvisedAProtocolThatStarts(t *testing.T) {
+	t.Parallel()
+	l, err := load("", nil, map[string]string{"listen": "10.0.0.1:9092", "sasl.users_file": "users"})
+	require.NoError(t, err)
+	require.ErrorContains(t, l.checkOpenListeners(), `set "protocol: SASL_PLAINTEXT"`)
+	l.TLS.Certificate = "tls.crt"
+	require.ErrorContains(t, l.checkOpenListeners(), `set "protocol: SASL_SSL"`)
+}
+
 func TestSuperUserThatNoCertificateCanBe(t *testing.T) {
 	t.Parallel()
 	_, err := load("", nil, map[string]string{"authorization.authorizer": "acls", "authorization.super_users": `["User:CN = admin, O = shop"]`})
@@ -193,20 +204,27 @@ func TestSuperUserThatNoCertificateCanBe(t *testing.T) {
 func TestHelmRefusesListenersWithoutProtocol(t *testing.T) {
 	t.Parallel()
 	const external = "externalService: {listener: out}\nconfig: {listeners.out: {listen: ':9094', advertise: example.com"
-	for values, key := range map[string]string{
-		"config: {sasl.users_file: /users}":                                                         "config.protocol",
-		"config: {sasl.users_file: /users, protocol: PLAINTEXT}":                                    "",
-		"config: {sasl.users_file: /users}\nenv: [{name: KAFKA_GATEWAY_PROTOCOL, value: SASL_SSL}]": "",
+	for values, advice := range map[string]string{
+		"config: {sasl.users_file: /users}":                                                            "config.protocol to SASL_PLAINTEXT",
+		"config: {sasl.users_file: /users, tls.certificate: /tls.crt}":                                 "config.protocol to SASL_SSL",
+		"env: [{name: KAFKA_GATEWAY_SASL__USERS_FILE, value: ''}]":                                     "",
+		"env: [{name: KAFKA_GATEWAY_SASL__USERS_FILE, valueFrom: {secretKeyRef: {name: a, key: b}}}]":  "config.protocol",
+		external + "}}\nenv: [{name: KAFKA_GATEWAY_LISTENERS__OUT__PROTOCOL, value: ''}]":              "config.listeners.out.protocol",
+		external + ", protocol: SSL}}\nenv: [{name: KAFKA_GATEWAY_TLS__CLIENT_AUTH, value: required}]": "config.protocol",
+		"config: {sasl.users_file: /users, protocol: PLAINTEXT}":                                       "",
+		"config: {sasl.users_file: /users}\nenv: [{name: KAFKA_GATEWAY_PROTOCOL, value: SASL_SSL}]":    "",
+		"externalService: {listener: a-b}\nconfig: {listeners.a-b: {listen: ':9094', advertise: example.com}}\n" +
+			"env: [{name: KAFKA_GATEWAY_LISTENERS__A_B__PROTOCOL, value: PLAINTEXT}]": "",
 		external + "}}":                      "config.listeners.out.protocol",
 		external + ", protocol: PLAINTEXT}}": "",
 		external + ", protocol: SASL_SSL}}":  "config.protocol",
 	} {
 		output, err := helmTemplate(t, helmIggy+values)
-		if key == "" {
+		if advice == "" {
 			require.NoError(t, err, "%s", output)
 			continue
 		}
 		require.Error(t, err, values)
-		require.Contains(t, string(output), "set "+key+" to SASL_SSL", values)
+		require.Contains(t, string(output), "set "+advice, values)
 	}
 }
