@@ -637,8 +637,8 @@ admin:
   # Controls whether the console shows record contents, ACLs, users and quotas:
   # true, false or auto (default auto: with admin.basic_auth, or if admin.listen
   # is a loopback address and the gateway has neither authentication nor an
-  # authorizer). With true and without admin.basic_auth, anyone who can reach
-  # the admin listener can read every topic.
+  # authorizer). With true and without admin.basic_auth, anyone who can open the
+  # console can read every topic.
   sensitive_pages: auto
 
   # Lets the console produce records, create, change and delete topics, reset

@@ -22,7 +22,8 @@ func TestConsoleNeedsALoginIfKafkaClientsDo(t *testing.T) {
 	}{
 		{"0.0.0.0", "SASL_SSL", SensitiveAuto, false, http.StatusForbidden},
 		{"0.0.0.0", server.Plaintext, SensitiveOff, true, http.StatusForbidden},
-		{"0.0.0.0", "SASL_SSL", SensitiveOn, true, http.StatusOK},
+		{"0.0.0.0", "SASL_SSL", SensitiveOn, false, http.StatusForbidden},
+		{"0.0.0.0", server.Plaintext, SensitiveOn, false, http.StatusOK},
 		{"0.0.0.0", server.Plaintext, SensitiveAuto, false, http.StatusOK},
 		{"127.0.0.1", "SASL_SSL", SensitiveAuto, true, http.StatusOK},
 	} {

@@ -34,7 +34,7 @@ type Config struct {
 	// SensitivePages controls whether the console shows record contents, ACLs, users and
 	// quotas: true, false or auto (default auto: with admin.basic_auth, or if admin.listen
 	// is a loopback address and the gateway has neither authentication nor an authorizer).
-	// With true and without admin.basic_auth, anyone who can reach the admin listener can
+	// With true and without admin.basic_auth, anyone who can open the console can
 	// read every topic.
 	SensitivePages string `koanf:"sensitive_pages"`
 	// Actions lets the console produce records, create, change and delete topics, reset

@@ -145,7 +145,7 @@ func (l *Listener) Start(ctx context.Context) error {
 func (l *Listener) announce(addr *net.TCPAddr) {
 	switch {
 	case addr.IP.IsLoopback():
-	case l.closed():
+	case l.exposure.BypassesKafkaSecurity():
 		l.log.Info("the admin listener serves only probes and metrics, because the gateway restricts Kafka clients: "+
 			"set admin.basic_auth for the console", zap.Stringer("address", addr))
 	case !l.cfg.BasicAuth:

@@ -52,16 +52,11 @@ func (l *Listener) guardAction(next http.Handler) http.Handler {
 	}))
 }
 
-// closed reports whether the listener serves only the routes for [Everyone], because the others would show to any machine
-// what Kafka clients need a login or an ACL for. admin.sensitive_pages: true is the operator's choice to show it anyway.
-func (l *Listener) closed() bool {
-	return l.cfg.SensitivePages != SensitiveOn && l.exposure.BypassesKafkaSecurity()
-}
-
-// unlessExposed refuses requests while the listener is closed.
+// unlessExposed refuses requests while a route would show to any machine what Kafka clients need a login or an ACL for.
+// admin.sensitive_pages does not waive that, because it may date from before the gateway was secured.
 func (l *Listener) unlessExposed(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if l.closed() {
+		if l.exposure.BypassesKafkaSecurity() {
 			http.Error(w, `the gateway restricts Kafka clients, so this page needs a login: set "admin.basic_auth: true", or bind admin.listen to a loopback address`,
 				http.StatusForbidden)
 			return

@@ -127,13 +127,13 @@ func (s Setup) exposure() (findings []Finding) {
 	case s.BasicAuth && adminIsPublic && !s.AdminTLS:
 		warn(fmt.Sprintf("browsers send passwords to the console on %s without encryption", s.Admin), "set admin.certificate")
 	case s.BasicAuth:
+	case adminIsPublic && secured: // it serves only probes and metrics
 	case s.SensitivePages && adminIsPublic:
 		warn(fmt.Sprintf("the console on %s shows %s to anyone who can reach it", s.Admin, sensitive),
 			"set admin.sensitive_pages to auto, or admin.listen to a loopback address")
 	case s.SensitivePages && secured:
 		warn(fmt.Sprintf("the console shows %s to every user of this machine, without authentication or ACL checks", sensitive),
 			"set admin.sensitive_pages to auto")
-	case adminIsPublic && secured: // it serves only probes and metrics
 	case adminIsPublic:
 		warn(fmt.Sprintf("the admin listener on %s shows names of topics, groups and clients without authentication", s.Admin),
 			"set admin.basic_auth and admin.certificate, or admin.listen to a loopback or private address")

@@ -64,6 +64,7 @@ func TestSensitivePages(t *testing.T) {
 			{SensitivePages: true, Admin: here, Listeners: []Listener{{Listen: here, Protocol: "PLAINTEXT"}, {Listen: here, Protocol: "SSL"}}},
 			{SensitivePages: true, Authorizer: true},
 			{Admin: here, Authorizer: true},
+			{Admin: "0.0.0.0:9644", SensitivePages: true, Authorizer: true},
 			{Admin: here, BasicAuth: true, SensitivePages: true, Authorizer: true},
 			{Admin: "0.0.0.0:9644", BasicAuth: true, AdminTLS: true, SensitivePages: true},
 		},
