@@ -173,3 +173,14 @@ func TestSecretInPlaceOfAFileNameIsNotShown(t *testing.T) {
 		require.Equal(t, "(hidden)", s.Key)
 	}
 }
+
+func TestVariablesWithoutLineEndsShowNoSecret(t *testing.T) {
+	for _, name := range []string{EnvName("wait"), EnvName("name"), FileVar} {
+		for _, separator := range []string{" ", "", "\r", ";", `\n`} {
+			var s sample
+			report := treeOf(&s).Load(Sources{Environ: []string{name + "=1s" + separator + EnvName("token") + "=hunter2"}})
+			require.Equal(t, []string{name + ": its value contains another variable; put each variable on a line of its own"}, report.Problems())
+			require.Zero(t, s)
+		}
+	}
+}

@@ -57,6 +57,23 @@ func asSpelled(key string, others []setting) string {
 	return key
 }
 
+// joinedVariables matches a variable whose value contains another, as after an environment file has lost a line end.
+// The group is the first one's name.
+var joinedVariables = regexp.MustCompile(`(?s)^(` + EnvPrefix + `[^=]*)=.*` + EnvPrefix + `[\w-]+=`)
+
+// rejectJoinedVariables reports those variables and returns the others, because a later error could quote a secret as a
+// part of such a value.
+func (l loader) rejectJoinedVariables(environ []string) (others []string) {
+	for _, entry := range environ {
+		if joined := joinedVariables.FindStringSubmatch(entry); joined != nil {
+			l.add("%s: its value contains another variable; put each variable on a line of its own", joined[1])
+			continue
+		}
+		others = append(others, entry)
+	}
+	return others
+}
+
 func fromEnv(environ []string, reference []Key) (settings []setting) {
 	for _, entry := range environ {
 		entry, ours := strings.CutPrefix(entry, EnvPrefix)

@@ -39,6 +39,7 @@ func (t Tree) Load(from Sources) *Report {
 	for _, r := range t.roots[1:] {
 		l.plugins = append(l.plugins, strings.Split(r.prefix, ".")[1])
 	}
+	from.Environ = l.rejectJoinedVariables(from.Environ)
 	var flags, settings []setting
 	for _, d := range from.Defaults {
 		settings = append(settings, setting{key: d.Key, text: d.Value, origin: d.Origin})
