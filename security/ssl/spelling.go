@@ -1,6 +1,7 @@
 package ssl
 
 import (
+	"cmp"
 	"encoding/asn1"
 	"encoding/hex"
 	"fmt"
@@ -11,24 +12,38 @@ import (
 
 // This file recognizes a certificate's subject as keytool and openssl print it, and rewrites it as NameOf would.
 
-// numericType is an attribute type that a principal has as an OID, with the string type that certificates use for it.
-type numericType struct {
-	oid string
-	tag int
+// numericTypes has the attribute types that a principal has as an OID, by the names that openssl and keytool give them.
+// keytool prints any other type as in OID.2.5.4.17.
+var numericTypes = map[string]string{
+	"emailAddress": "1.2.840.113549.1.9.1", "EMAILADDRESS": "1.2.840.113549.1.9.1",
+	"serialNumber": "2.5.4.5", "SERIALNUMBER": "2.5.4.5",
+	"dnQualifier": "2.5.4.46", "DNQ": "2.5.4.46",
+	"SN": "2.5.4.4", "SURNAME": "2.5.4.4",
+	"GN": "2.5.4.42", "GIVENNAME": "2.5.4.42",
+	"title": "2.5.4.12", "T": "2.5.4.12",
+	"initials": "2.5.4.43", "INITIALS": "2.5.4.43",
+	"generationQualifier": "2.5.4.44", "GENERATION": "2.5.4.44",
+	"description":            "2.5.4.13",
+	"businessCategory":       "2.5.4.15",
+	"postalCode":             "2.5.4.17",
+	"postOfficeBox":          "2.5.4.18",
+	"telephoneNumber":        "2.5.4.20",
+	"pseudonym":              "2.5.4.65",
+	"organizationIdentifier": "2.5.4.97",
+	"unstructuredName":       "1.2.840.113549.1.9.2",
+	"unstructuredAddress":    "1.2.840.113549.1.9.8",
+	"jurisdictionL":          "1.3.6.1.4.1.311.60.2.1.1",
+	"jurisdictionST":         "1.3.6.1.4.1.311.60.2.1.2",
+	"jurisdictionC":          "1.3.6.1.4.1.311.60.2.1.3",
 }
 
-// numericTypes has those types by the names that keytool and openssl give them.
-var numericTypes = map[string]numericType{
-	"emailAddress": {"1.2.840.113549.1.9.1", asn1.TagIA5String}, "EMAILADDRESS": {"1.2.840.113549.1.9.1", asn1.TagIA5String},
-	"serialNumber": {"2.5.4.5", asn1.TagPrintableString}, "SERIALNUMBER": {"2.5.4.5", asn1.TagPrintableString},
-	"dnQualifier": {"2.5.4.46", asn1.TagPrintableString}, "DNQ": {"2.5.4.46", asn1.TagPrintableString},
-	"SN": {"2.5.4.4", asn1.TagUTF8String}, "SURNAME": {"2.5.4.4", asn1.TagUTF8String},
-	"GN": {"2.5.4.42", asn1.TagUTF8String}, "GIVENNAME": {"2.5.4.42", asn1.TagUTF8String},
-	"title": {"2.5.4.12", asn1.TagUTF8String}, "T": {"2.5.4.12", asn1.TagUTF8String},
-	"postalCode": {"2.5.4.17", asn1.TagUTF8String}, "OID.2.5.4.17": {"2.5.4.17", asn1.TagUTF8String},
-	"description": {"2.5.4.13", asn1.TagUTF8String}, "OID.2.5.4.13": {"2.5.4.13", asn1.TagUTF8String},
-	"businessCategory": {"2.5.4.15", asn1.TagUTF8String}, "OID.2.5.4.15": {"2.5.4.15", asn1.TagUTF8String},
-	"organizationIdentifier": {"2.5.4.97", asn1.TagUTF8String}, "OID.2.5.4.97": {"2.5.4.97", asn1.TagUTF8String},
+// stringTags has the string types that certificates use for those attributes, by OID, unless that is UTF8String.
+var stringTags = map[string]int{
+	numericTypes["emailAddress"]:     asn1.TagIA5String,
+	numericTypes["unstructuredName"]: asn1.TagIA5String,
+	numericTypes["serialNumber"]:     asn1.TagPrintableString,
+	numericTypes["dnQualifier"]:      asn1.TagPrintableString,
+	numericTypes["jurisdictionC"]:    asn1.TagPrintableString,
 }
 
 var (
@@ -101,9 +116,13 @@ func parsePrinted(text string) (parts []string, openSSLOrder bool) {
 
 // spellAttribute returns a printed attribute as a principal has it.
 func spellAttribute(kind, value string) (spelled string, known bool) {
-	if numeric, found := numericTypes[kind]; found {
-		der, err := asn1.Marshal(asn1.RawValue{Tag: numeric.tag, Bytes: []byte(unescape(value))})
-		return numeric.oid + "=#" + hex.EncodeToString(der), err == nil
+	oid, numeric := strings.CutPrefix(kind, "OID.")
+	if !numeric {
+		oid, numeric = numericTypes[kind]
+	}
+	if numeric {
+		der, err := asn1.Marshal(asn1.RawValue{Tag: cmp.Or(stringTags[oid], asn1.TagUTF8String), Bytes: []byte(unescape(value))})
+		return oid + "=#" + hex.EncodeToString(der), err == nil
 	}
 	if kind == "street" {
 		kind = "STREET"

@@ -14,13 +14,16 @@ func TestCheckPrincipal(t *testing.T) {
 		require.NoError(t, CheckPrincipal("User:"+name))
 	}
 	for printed, want := range map[string]string{
-		"O=shop, CN=billing":          "User:O=shop,CN=billing if keytool printed it, or User:CN=billing,O=shop if openssl did",
-		"CN = billing, O = shop":      "write User:O=shop,CN=billing",
-		"/CN=billing/O=shop":          "write User:O=shop,CN=billing",
-		"subject=O=shop,CN=billing":   "write User:O=shop,CN=billing",
-		`O="shop, Inc."`:              `write User:O=shop\, Inc.`,
-		`CN=J\C3\BCrgen`:              "write User:CN=Jürgen",
-		"emailAddress=a@b,CN=billing": "write User:1.2.840.113549.1.9.1=#1603614062,CN=billing",
+		"O=shop, CN=billing":               "User:O=shop,CN=billing if keytool printed it, or User:CN=billing,O=shop if openssl did",
+		"CN = billing, O = shop":           "write User:O=shop,CN=billing",
+		"pseudonym=p,initials=X,CN=g":      "write User:2.5.4.65=#0c0170,2.5.4.43=#0c0158,CN=g",
+		"jurisdictionC=DE,CN=h":            "write User:1.3.6.1.4.1.311.60.2.1.3=#13024445,CN=h",
+		"OID.2.5.4.65=p, INITIALS=X, CN=g": "write User:2.5.4.65=#0c0170,2.5.4.43=#0c0158,CN=g if keytool",
+		"/CN=billing/O=shop":               "write User:O=shop,CN=billing",
+		"subject=O=shop,CN=billing":        "write User:O=shop,CN=billing",
+		`O="shop, Inc."`:                   `write User:O=shop\, Inc.`,
+		`CN=J\C3\BCrgen`:                   "write User:CN=Jürgen",
+		"emailAddress=a@b,CN=billing":      "write User:1.2.840.113549.1.9.1=#1603614062,CN=billing",
 	} {
 		require.ErrorContains(t, CheckPrincipal("User:"+printed), want)
 	}
