@@ -108,6 +108,8 @@ func TestNoUsersIsToldOf(t *testing.T) {
 		core, logs := observer.New(zap.WarnLevel)
 		l.warnAboutMissingUsers(t.Context(), zap.New(core), c.users)
 		require.Equal(t, c.told, logs.Len() == 1, "%v: %v", c.flags, logs.All())
+		couldUseIggy := c.told && c.flags["storage.backend"] == "iggy" && c.flags["sasl.plain.passwords"] == ""
+		require.Equal(t, couldUseIggy, logs.FilterMessageSnippet("sasl.plain.passwords: iggy").Len() == 1, c.flags)
 	}
 }
 
