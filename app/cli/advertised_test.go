@@ -32,7 +32,7 @@ func TestErrorsNameAWrongAdvertisedAddress(t *testing.T) {
 	hint := addr + " responds, but sends clients to " + closed
 	t.Run("migrate", func(t *testing.T) {
 		t.Parallel()
-		args := []string{"migrate", "plan", "--from", addr, "--to", gatewaytest.Start(t), "--timeout", "5s"}
+		args := []string{"migrate", "plan", "--offsets", "same", "--from", addr, "--to", gatewaytest.Start(t), "--timeout", "5s"}
 		require.ErrorContains(t, cli.RunWithInput(t.Context(), args, nil, strings.NewReader(""), io.Discard, io.Discard), "\n"+hint)
 	})
 	t.Run("consume", func(t *testing.T) { // it retries for ever, so it has no error to explain

@@ -37,21 +37,22 @@ func TestMigrate(t *testing.T) {
 	sides := " --from " + source.Addr + " --to " + target
 
 	for _, step := range []struct{ line, input, out, err string }{
-		{line: "plan", out: "--offsets same keeps them"},
+		{line: "plan", err: "a new migration needs --offsets"},
+		{line: "run", err: "native producers"},
 		{line: "plan --offsets translated", out: "billing  copy    1           3\n\nwarning: offsets: they will differ"},
 		{line: "plan --offsets translated", out: "A run would copy up to 6 records"},
 		{line: "status --observe 0 --check", out: "orders  no    not started  0       6", err: "not safe"},
 		{line: "status --observe 0 --ready-for consumers", err: "not ready for consumers: the group billing"},
 		{line: "verify", err: "no migration has been started"},
-		{line: "run --rate 1MB", out: "records     6 copied"},
-		{line: "run --skip-acls --skip-quotas", out: `until "migrate finish --skip-acls --skip-quotas"`},
+		{line: "run --offsets translated --rate 1MB", out: "records     6 copied"},
+		{line: "run --skip-acls --skip-quotas", out: `until "migrate finish"`},
 		{line: "run", out: `until "migrate finish"`},
 		{line: "status --observe 0 --check", out: "It is safe to switch all clients."},
 		{line: "verify", out: "orders  6      0          0        0      0\n\nNo differences."},
 		{line: "status --observe 0 --ready-for finish", out: `Run "migrate finish" before`},
 		{line: "status --observe 0 --ready-for producers", out: "the next step is not safe yet", err: `the topic orders is in the state "copied"`},
 		{line: "verify --exclude-topics typo", out: `the exclusion "typo" matches no topic`},
-		{line: "plan --state-topic __other", out: "orders  blocked", err: "a run would not copy everything"},
+		{line: "plan --offsets translated --state-topic __other", out: "orders  blocked", err: "a run would not copy everything"},
 		{line: "verify --topics typo", err: `"typo" matches no topic`},
 		{line: "translate orders:0:7 orders/0=10", out: "orders  0          7       3\norders  0          10      6\n"},
 		{line: "translate", input: `{"orders": {"0": 7}}`, out: `{"orders":{"0":3}}`},
@@ -147,7 +148,7 @@ func TestMigrateListsWithSpaces(t *testing.T) {
 	}
 	run := func(flags ...string) (string, error) {
 		var out bytes.Buffer
-		args := append([]string{"migrate", "run", "--json", "--from", source.Addr + ", " + source.Addr, "--to", gatewaytest.Start(t)}, flags...)
+		args := append([]string{"migrate", "run", "--offsets", "translated", "--json", "--from", source.Addr + ", " + source.Addr, "--to", gatewaytest.Start(t)}, flags...)
 		err := cli.RunWithInput(t.Context(), args, nil, strings.NewReader(""), &out, &bytes.Buffer{})
 		return out.String(), err
 	}

@@ -49,6 +49,7 @@ func migratePromote(o *migrateOptions) *cobra.Command {
 	// that earlier executions of "migrate run" selected.
 	o.addSelection(c, "those of the runs")
 	c.Flags().BoolVar(&o.SkipQuotas, "skip-quotas", false, "do not set the quotas that the runs have left out")
+	c.Flags().StringSliceVar(&o.AcceptedKinds, "accept", nil, "`problems` that do not prevent the promotion: acls (the target lacks new DENY WRITE ACLs)")
 	c.Flags().BoolVar(&drill, "drill", false, "keep the replica following, even if --topics names its last mirror")
 	return c
 }

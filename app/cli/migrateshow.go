@@ -125,6 +125,7 @@ func migrateStatus(o *migrateOptions) *cobra.Command {
 	o.addSelection(c, "those of the runs")
 	addObserve(c, &observeFor)
 	o.addAccept(c)
+	c.Flags().BoolVar(&o.SkipACLs, "skip-acls", false, "judge as finish does with this flag")
 	c.Flags().Var(command.Enum(&step, migrate.StepConsumers, migrate.StepFinish, migrate.StepProducers), "ready-for",
 		"exit with 1 unless this `step` is safe: consumers (switch the groups), finish, or producers (start them on the target)")
 	c.Flags().BoolVar(&check, "check", false, "exit with 1 unless everything is safe to switch")

@@ -191,7 +191,7 @@ func TestProfileSelection(t *testing.T) {
 	}
 
 	a.fails("migrate plan --from "+open, "needs --from and --to")
-	_, notes := a.run("KAFKA_GATEWAY_TO_PROFILE=open migrate run --from-profile secured --topics on-secured --skip-acls --skip-quotas")
+	_, notes := a.run("KAFKA_GATEWAY_TO_PROFILE=open migrate run --offsets translated --from-profile secured --topics on-secured --skip-acls --skip-quotas")
 	require.Contains(t, notes, "using profile secured (from "+secured.saslSSL+")\nkafka-gateway: note: using profile open (to "+open+")\n")
 	out, _ = a.run("consume on-secured -o :end --profile open")
 	require.Contains(t, out, "secret")

@@ -1,6 +1,7 @@
 package cutover
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -98,10 +99,17 @@ func Promote(ctx context.Context, p *pair.Pair, drill bool) (*Promotion, error) 
 	if len(names) == 0 && !(all && isReplica(ctx, p)) {
 		return nil, errors.New("no topic of the migration is selected")
 	}
+	undecided, err := observer.StoredUndecidedACLs(ctx, p.RunsScope())
+	if err = cmp.Or(err, assess.CheckDecided(undecided, p.Options)); err != nil {
+		return nil, err
+	}
 	previous, claim := p.State().Claim, p.State().Claim
 	claim.Host, _ = os.Hostname()
 	claim.ByFinishOrPromote, claim.SameOffsets = true, true
 	if err := p.StateLog.Claim(ctx, claim); err != nil {
+		return nil, err
+	}
+	if err := p.StateLog.Append(ctx, undecided.EntriesToAccept(p.State())...); err != nil {
 		return nil, err
 	}
 	r := &promoter{pair: p, snapshot: s, result: Promotion{Topics: []PromotedTopic{}}}

@@ -49,6 +49,7 @@ var (
 	SharePartition   = Format{"share partition", 1, firstByte}
 	OffsetExport     = Format{"offset export", 1, nil}
 	MigrationState   = Format{"migration state", 3, firstByte}
+	MigrationAccess  = Format{"migration's note about access", 1, textPrefix}
 )
 
 // CheckVersion returns an error that wraps ErrNewer if version is above Latest.

@@ -21,7 +21,7 @@ func recordMigrationProblem(t *testing.T, p program, fixture string) {
 	for _, user := range []string{"alice", "bob"} {
 		p.run(t, "quotas", "alter", "-b", source.address(), "--name", "user="+user, "--add", "producer_byte_rate=10MiB")
 	}
-	require.Equal(t, 1, p.try(t, "migrate", "run", "--from", source.address(), "--to", target.address()).code)
+	require.Equal(t, 1, p.try(t, "migrate", "run", "--offsets", "translated", "--from", source.address(), "--to", target.address()).code)
 	source.stop(t)
 	target.stop(t)
 	zipDir(t, dir, filepath.Join(fixture, dataFile))

@@ -36,7 +36,7 @@ func recordMigration(t *testing.T, p program, fixture string) {
 	require.NoError(t, err)
 	require.NoError(t, deleted.Error())
 	c.commit("billing", kadm.Offset{Topic: "orders", At: 3, LeaderEpoch: -1})
-	p.run(t, "migrate", "run", "--from", source.address(), "--to", target.address())
+	p.run(t, "migrate", "run", "--offsets", "translated", "--from", source.address(), "--to", target.address())
 	source.stop(t)
 	target.stop(t)
 	zipDir(t, dir, filepath.Join(fixture, dataFile))

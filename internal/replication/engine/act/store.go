@@ -97,8 +97,11 @@ func (r recorder) commitStatusEntries(topic *observe.Topic, asOf time.Time, swit
 func isAheadOfClock(storedMs int64) bool { return storedMs > time.Now().UnixMilli() }
 
 // storeSourceSummary stores what the promote command needs to know of the source: the quotas that the target lacks, and
-// the ACLs that the source has deleted. If the ACLs or quotas could not be read, their stored list stays.
+// the ACLs that are held back or that the source has deleted. If the ACLs or quotas could not be read, their stored list stays.
 func (r recorder) storeSourceSummary(ctx context.Context, snapshot *observe.Snapshot, settings observe.Settings) error {
+	if err := r.env.pair.StateLog.Append(ctx, settings.ACLs.Value.EntriesToTrack(r.env.pair)...); err != nil {
+		return err
+	}
 	updated := snapshot.State.SourceSummary
 	if r.env.pair.Options.InGateway() { // an in-gateway replica sets all quotas itself
 		updated.MissingQuotas = nil

@@ -29,7 +29,7 @@ func (a *assessor) checkACLs() {
 		a.addNotice(Error, ACLSubject, "%s", describeRunProblem(stored))
 	case missingCount > 0:
 		a.addNotice(Warning, ACLSubject,
-			"the target lacks %d of the source's; a run without --skip-acls copies them, and so does finish", missingCount)
+			"the target lacks %d of the source's; a run without --skip-acls copies them", missingCount)
 	case a.Snapshot.ACLs.Err != nil: // only a warning, because the operator may use --skip-acls for that very reason
 		a.addNotice(Warning, ACLSubject, "they cannot be compared: %v", a.Snapshot.ACLs.Err)
 	}
@@ -70,6 +70,9 @@ func (a *assessor) anyUnfinished() bool {
 // run that only adds ACLs. For mirrors (sameOffsets) it names each extra ACL, and otherwise it only counts them.
 func ReportACLs(acls observe.Fact[observe.ACLDifference], sameOffsets bool, findings *Findings) {
 	difference := acls.Value
+	for _, acl := range difference.HeldBack {
+		findings.Add(Warning, ACLSubject, heldBackFormat, acl)
+	}
 	switch {
 	case !acls.Known():
 		findings.Add(Error, ACLSubject, "they cannot be copied: %v; --skip-acls leaves them out", acls.Err)

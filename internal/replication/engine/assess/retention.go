@@ -54,8 +54,7 @@ func (a *assessor) checkSizeLimit(topic *observe.Topic, verdict *Topic) {
 func checkTimeLimit(topic *observe.Topic, verdict *Topic) {
 	configs := topic.SourceConfigs.Value.Effective
 	limit := configs.Retention("retention.ms")
-	// UnreadAge is how long the target has held the oldest unread record. It matters only on Iggy, which counts a
-	// record's age from when it was copied, and is 0 on any other target. If measuring has failed, it is an upper bound.
+	// UnreadAge is the age of the oldest unread record, as the target counts it. If measuring has failed, it is an upper bound.
 	unreadAge := topic.Usage.Value.UnreadAge.Milliseconds()
 	if limit < 0 || unreadAge <= limit {
 		return

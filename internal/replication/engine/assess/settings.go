@@ -57,6 +57,9 @@ func Reconcile(settings observe.Settings, rules SettingRules) Changes {
 	if acls.Value.UnenforcedCount > 0 { // the source has ACLs, and the target no authorizer
 		r.addDifference(ACLSubject, unenforcedFormat, acls.Value.UnenforcedCount)
 	}
+	for _, acl := range acls.Value.HeldBack {
+		r.addDifference(ACLSubject, heldBackFormat, acl)
+	}
 	if acls.Present() {
 		r.ACLs = reconcileAccess(r, ACLSubject, observe.ACLKeyPrefix, acls.Value.Comparison)
 	}

@@ -77,10 +77,10 @@ func (s Scope) Exclusions(source cluster.Metadata, o Options) (items []string) {
 		items = append(items, "the groups that match "+pattern)
 	}
 	if o.SkipACLs {
-		items = append(items, "the ACLs")
+		items = append(items, state.ExcludedACLs)
 	}
 	if o.SkipQuotas {
-		items = append(items, "the quotas")
+		items = append(items, state.ExcludedQuotas)
 	}
 	return items
 }
