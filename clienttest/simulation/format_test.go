@@ -83,7 +83,7 @@ var displacements = []fault{
 }
 
 // fenced reports whether messages carry their writer's epoch. Only then is a send harmless that Iggy stores after its retry.
-func fenced(p plan) bool { return p.Gateways > 1 || p.Cluster || p.Iggy == iggytest.V010 }
+func fenced(p plan) bool { return p.Gateways > 1 || p.Cluster || p.Proxied || p.Iggy == iggytest.V010 }
 
 // delaySends closes the connections of sends to the workload's topic, and stores them later. If it holds
 // all sends until then, the first finds its expected position free, and only a fence voids it. If it

@@ -20,6 +20,7 @@ type plan struct {
 	Format          iggytest.Format
 	IggySkew        time.Duration
 	Cluster         bool
+	Proxied         bool // a lone gateway reaches Iggy through a proxy
 	Coordinator     string
 	Lease           time.Duration
 	CacheBytes      int64
@@ -62,6 +63,7 @@ func newPlan(seed uint64, forced iggytest.Format) plan {
 		p.IggySkew = drawSkew(seed)
 		p.drawFormat(seed, forced)
 	}
+	p.Proxied = p.Mode == sim.Single && onIggy(p) && !p.Cluster && seed%2 == 0
 	p.CompactJournal = onIggy(p) && random.IntN(3) == 0
 	for _, e := range extras {
 		if random.IntN(3) == 0 && e.applies(p) {

@@ -57,6 +57,26 @@ func TestLateSendsOfALoneGateway(t *testing.T) {
 	}
 }
 
+func TestLateSendOfARestartedGatewayBehindAProxy(t *testing.T) {
+	sim.Run(t, func(t *testing.T) {
+		d := sim.Start(t, sim.Spec{Iggy: iggytest.V09, Format: iggytest.RecordFormat, Proxied: true})
+		playLateSend(t, d, "begin a commit")
+		held := d.Iggy.Inject(standintest.Fault{Code: wiretest.SendMessages, Topic: topic, Kind: standintest.InTransit})
+		client := d.Client(kgo.RecordPartitioner(kgo.ManualPartitioner()))
+		client.Produce(t.Context(), &kgo.Record{Topic: topic, Value: []byte("late")}, nil)
+		d.Await("the send", func() bool { return held.Hits() == 1 })
+		g := d.Running()[0]
+		g.Kill()
+		client.Close()
+		g.Start()
+		playLateSend(t, d, "begin b commit")
+		held.Release()
+		time.Sleep(time.Second)
+		playLateSend(t, d, "begin last commit")
+		require.Equal(t, []string{"a", "b", "last"}, readCommittedUpTo(t, d, "last"))
+	})
+}
+
 func playLateSend(t *testing.T, d *sim.Deployment, story string) {
 	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
 	defer cancel()

@@ -72,7 +72,8 @@ func startRun(t *testing.T, seed uint64, p plan) *run {
 	fmt.Printf("seed %d: %+v\n", seed, p)
 	spec := sim.Spec{
 		Mode: p.Mode, Gateways: p.Gateways, Iggy: p.Iggy, Format: p.Format, IggySkew: p.IggySkew, Cluster: p.Cluster, Embedded: p.Embedded,
-		Seed: seed, Latency: p.Latency, Jitter: p.Jitter, Configure: p.configure, Log: os.Stdout,
+		Proxied: p.Proxied,
+		Seed:    seed, Latency: p.Latency, Jitter: p.Jitter, Configure: p.configure, Log: os.Stdout,
 	}
 	if p.CompactJournal {
 		spec.Modules = append(spec.Modules, compactOften)

@@ -187,6 +187,9 @@ func (d describer) ledLocally(entries []entry) []entry {
 // since the topic was looked up.
 func topicResult(e *entry, sizes []int64, damaged map[backend.Partition]bool) kmsg.DescribeLogDirsResponseDirTopic {
 	out := kmsg.DescribeLogDirsResponseDirTopic{Topic: e.topic.Name}
+	if e.topic.Unsaved != "" {
+		problem.MarkUnsaved(&out.UnknownTags, e.topic.Unsaved)
+	}
 	out.Partitions = make([]kmsg.DescribeLogDirsResponseDirTopicPartition, 0, e.count())
 	for i := range e.count() {
 		if index := e.index(i); int(index) < len(sizes) {

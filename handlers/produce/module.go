@@ -2,6 +2,7 @@ package produce
 
 import (
 	"go.uber.org/fx"
+	"go.uber.org/zap"
 
 	"github.com/iggykafka/gateway/coordinator/transaction"
 	"github.com/iggykafka/gateway/core/backend"
@@ -13,6 +14,7 @@ import (
 type params struct {
 	fx.In
 	Transactions transaction.Coordinator `optional:"true"`
+	Log          *zap.Logger             `optional:"true"`
 	Backend      backend.Backend
 	Producer     settings.Producer `optional:"true"`
 }
@@ -20,5 +22,5 @@ type params struct {
 // Module adds the handler to the gateway. If another module serves Produce instead, the gateway refuses to import
 // records (package importrecords), because an import would bypass that module's checks.
 var Module = fx.Module("produce", fx.Supply(importguard.BuiltinProduce{Present: true}), fx.Provide(func(p params) handler.Out {
-	return handler.Out{Handler: NewHandler(Params{Store: p.Backend, Transactions: p.Transactions, ProducerExpiration: p.Producer.IDExpiration})}
+	return handler.Out{Handler: NewHandler(Params{Store: p.Backend, Transactions: p.Transactions, ProducerExpiration: p.Producer.IDExpiration, Log: p.Log})}
 }))

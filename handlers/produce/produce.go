@@ -26,6 +26,7 @@ import (
 	"github.com/google/uuid"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+	"go.uber.org/zap"
 
 	"github.com/iggykafka/gateway/coordinator/transaction"
 	"github.com/iggykafka/gateway/core/backend"
@@ -66,6 +67,8 @@ type Params struct {
 	Transactions transaction.Coordinator
 	// ProducerExpiration is producer.id_expiration. Zero means its default.
 	ProducerExpiration time.Duration
+	// Log may be nil.
+	Log *zap.Logger
 }
 
 // NewHandler returns the handler.
@@ -79,6 +82,7 @@ func NewHandler(p Params) handler.Handler {
 func newHandler(params Params, fallback txnapi.Fallback, table *refusals) handler.Handler {
 	store := params.Store
 	s := server{store: store, leaders: topology.LeadersOf(store), fallback: fallback, order: order{refusals: table, logs: store}, inProgress: newInProgress()}
+	s.unsaved = newUnsavedLog(params.Log)
 	if logs, ok := backend.As[backend.Transactions](store); ok {
 		s.txns = transactions{params.Transactions, logs}
 	}
@@ -128,6 +132,7 @@ var checks = []handler.Check{
 
 // server holds the dependencies of the Produce handler.
 type server struct {
+	unsaved  *unsavedLog
 	leaders  topology.Leaders
 	store    Store
 	txns     transactions // checks transactional batches with the coordinator
@@ -156,6 +161,7 @@ func (s server) produce(ctx context.Context, call handler.Call, req *kmsg.Produc
 	}
 	set := plan(req)
 	c := checker{store: s.store, leaders: s.leaders, call: call, req: req, now: time.Now().UnixMilli(), errorsLeft: maxRecordErrors}
+	c.unsaved = s.unsaved
 	c.txnDenial = s.txns.denial(ctx, call, req, &set)
 	for i := range set.entries {
 		var err error

@@ -56,6 +56,8 @@ type Spec struct {
 	IggySkew time.Duration
 	// Cluster gives Iggy three nodes.
 	Cluster bool
+	// Proxied makes Iggy see the gateways under the address of a proxy.
+	Proxied bool
 	// Embedded replaces Iggy with the embedded store, on a disk in memory. It needs the mode Single.
 	Embedded bool
 	// Server replaces the fake with a real server or cluster. Such a deployment runs outside Run,
@@ -117,6 +119,9 @@ func New(t testing.TB, spec Spec) *Deployment {
 	d.Clients = d.Network.Process(ClientIP)
 	c := &d.config
 	options := []iggytest.Option{iggytest.At(cmp.Or(spec.Iggy, iggytest.DefaultVersion())), iggytest.On(d.Network.Process(IggyIP)), iggytest.Skew(spec.IggySkew)}
+	if spec.Proxied {
+		options = append(options, iggytest.Proxied())
+	}
 	c.Storage.Backend, c.Iggy.Username, c.Iggy.Password = string(chosen.Iggy), iggytest.Username, iggytest.Password
 	c.Iggy.Format = cmp.Or(string(spec.Format), c.Iggy.Format)
 	switch {

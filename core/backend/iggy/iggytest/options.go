@@ -15,6 +15,7 @@ type Option func(*options)
 // options holds what the functions of type Option have set. lose and lossy come from Lossy, and clustered is true for
 // the server behind a fake cluster.
 type options struct {
+	proxied        bool
 	env            []string
 	cert, key      string
 	segment        uint64 // size of a segment, in bytes; 0 is Iggy's default
@@ -79,6 +80,11 @@ func SessionTimeout(d time.Duration) Option {
 // On puts a fake server on a simulated network.
 func On(n network.Network) Option {
 	return func(o *options) { o.network = n }
+}
+
+// Proxied makes the fake report its clients as if they connected through a proxy.
+func Proxied() Option {
+	return func(o *options) { o.proxied = true }
 }
 
 func collect(opts []Option) options {

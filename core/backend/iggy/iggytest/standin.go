@@ -28,6 +28,7 @@ func StandIn(t testing.TB, opts ...Option) *Standin {
 	options := standintest.Options{
 		Build: build, Username: Username, Password: Password, SegmentSize: o.segment, LoseOnKill: o.lose, Clustered: o.clustered,
 		Protocol: o.protocol, OldestProtocol: o.oldestProtocol, ReadErrors: o.readErrors, SessionTimeout: o.sessionTimeout, Network: o.network,
+		Proxied: o.proxied,
 	}
 	if o.cert != "" {
 		pair, err := tls.LoadX509KeyPair(o.cert, o.key)

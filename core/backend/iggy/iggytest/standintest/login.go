@@ -3,6 +3,7 @@ package standintest
 import (
 	"crypto/rand"
 	"encoding/binary"
+	"fmt"
 	"sync"
 	"time"
 
@@ -150,7 +151,11 @@ func (c *conn) describe(w *writer) {
 	w.u32(c.id)
 	w.u32(c.user)
 	w.u8(tcp)
-	w.string32(c.RemoteAddr().String())
+	address := c.RemoteAddr().String()
+	if c.server.options.Proxied {
+		address = fmt.Sprint("192.0.2.1:", c.id)
+	}
+	w.string32(address)
 	w.u32(0) // consumer groups
 }
 

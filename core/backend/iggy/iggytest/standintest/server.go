@@ -20,6 +20,8 @@ type Options struct {
 	// SegmentSize is the size of a segment in bytes, which is also the lowest size limit that a topic may
 	// have. 0 means Iggy's default of 1 GiB.
 	SegmentSize uint64
+	// Proxied makes the server report its clients under the IP address of a proxy.
+	Proxied bool
 	// LoseOnKill is the number of messages that each partition loses from its end when the server is killed.
 	// It imitates a server that buffers messages before it saves them.
 	LoseOnKill int
