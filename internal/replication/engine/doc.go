@@ -29,6 +29,9 @@
 // assess.Reconcile returns the changes that are safe in any order. The run makes them and compares again, until no
 // change is left or none succeeds.
 //
+// A new DENY WRITE of a topic is the exception: it waits for the operator (observe/undecided.go). Mirrors refuse
+// producers meanwhile.
+//
 // A source that was restored from a backup has outdated access (ACLs, quotas and users) and outdated commits. So before
 // a run changes access, or moves a commit back, it checks that the source still has the last copied records, its tail.
 // If a partition cannot be checked, such changes wait for the next comparison. If the tail is lost, they wait until the

@@ -1,0 +1,90 @@
+package iggy
+
+import (
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/iggykafka/gateway/core/backend"
+	"github.com/iggykafka/gateway/core/backend/iggy/iggytest"
+	"github.com/iggykafka/gateway/core/backend/iggy/iggytest/standintest"
+	"github.com/iggykafka/gateway/core/backend/iggy/iggytest/wiretest"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
+	"github.com/iggykafka/gateway/core/record/recordtest"
+	"github.com/iggykafka/gateway/core/topicconfig"
+)
+
+func newBox09(t *testing.T, opts ...iggytest.Option) *box {
+	t.Parallel()
+	return newBox(t, iggytest.StandIn(t, append(opts, iggytest.At(iggytest.V09))...))
+}
+
+func TestNativeTopicIsUnsavedUnlessTheOperatorConsents(t *testing.T) {
+	b := newBox09(t)
+	own := b.cached(b.create("own"))
+	require.Equal(t, driver.DurabilitySynced, own.Durability)
+	require.Empty(t, own.Info.Unsaved)
+
+	native := iggytest.NewNative(b.server, nil)
+	defer native.Close()
+	require.NoError(t, native.CreateTopic("kafka", "native", 1))
+	require.Contains(t, b.topicNames(), "native")
+	p, _ := b.lookUp("native")
+	b.reopen()
+	require.Contains(t, b.cached(p).Info.Unsaved, "best-effort")
+	b.cfg.Durability = durabilityBestEffort
+	b.reopen()
+	require.Empty(t, b.cached(p).Info.Unsaved)
+}
+
+func TestSendIsFlushedOnIggy08(t *testing.T) {
+	t.Parallel()
+	server := iggytest.StandIn(t, iggytest.At(iggytest.V08))
+	b := newBox(t, server)
+	p := b.create("orders")
+	flushes := server.Inject(standintest.Fault{Code: wiretest.FlushMessages, Kind: standintest.InTransit})
+	defer flushes.Release()
+	appended := make(chan backend.Appended)
+	go func() { appended <- b.append(p, "a") }()
+	require.Eventually(t, func() bool { return flushes.Hits() > 0 }, time.Minute, time.Millisecond)
+	flushes.Release()
+	<-appended
+}
+
+func TestOnlyAGatewayBehindAProxyFences(t *testing.T) {
+	t.Run("direct", func(t *testing.T) { require.Zero(t, newBox09(t).store.timedLease()) })
+	t.Run("proxied", func(t *testing.T) { require.NotZero(t, newBox09(t, iggytest.Proxied()).store.timedLease()) })
+}
+
+func TestPartitionsOfANativeClientKeepTheSizeLimit(t *testing.T) {
+	b := newBox09(t)
+	p := b.create("orders", "retention.bytes", "134217728")
+	before := b.cached(p).Retention.MaxSize
+	native := iggytest.NewNative(b.server, nil)
+	defer native.Close()
+	require.NoError(t, native.AddPartitions("kafka", "orders", 7))
+	require.NoError(t, b.store.catalog.Refresh(t.Context(), time.Now()))
+	require.Equal(t, 8*before, b.cached(p).Retention.MaxSize)
+}
+
+func TestCompactedTopicWithASizeLimitIsRewritten(t *testing.T) {
+	b := newBox09(t)
+	limited := b.cached(b.create("limited", "cleanup.policy", "compact,delete", "retention.bytes", "8388608", topicconfig.Format, topicconfig.FormatRecord))
+	require.Equal(t, "true", limited.Info.Overrides[topicconfig.Rewrite])
+	require.False(t, limited.Info.Config.BatchFormat)
+	unlimited := b.cached(b.create("unlimited", "cleanup.policy", "compact,delete", topicconfig.Format, topicconfig.FormatRecord))
+	require.NotContains(t, unlimited.Info.Overrides, topicconfig.Rewrite)
+}
+
+func TestProducerBeforeTheTailSurvivesARestart(t *testing.T) {
+	b := newBox09(t)
+	p := b.create("orders")
+	payment := recordtest.Values("payment").At(time.Now().UnixMilli()).Producer(7, 0, 0)
+	first := b.produce(p, payment)
+	for range 80 {
+		require.NoError(t, b.append(p, string(make([]byte, 512<<10))).Err)
+	}
+	b.reopen()
+	require.Equal(t, first, b.produce(p, payment))
+}
