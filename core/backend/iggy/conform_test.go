@@ -44,6 +44,7 @@ func configFor(server iggytest.Server) Config {
 	cfg := DefaultConfig()
 	cfg.Address, cfg.Username, cfg.Password = server.Address(), iggytest.Username, iggytest.Password
 	cfg.RequestTimeout, cfg.ConnectTimeout, cfg.LeaseTime = soon, soon, 10*soon
+	cfg.Durability = durabilityWrite // so that a test can lose records in a power failure
 	return cfg
 }
 

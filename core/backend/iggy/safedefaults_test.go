@@ -17,7 +17,7 @@ import (
 
 func newBox09(t *testing.T, opts ...iggytest.Option) *box {
 	t.Parallel()
-	return newBox(t, iggytest.StandIn(t, append(opts, iggytest.At(iggytest.V09))...))
+	return newBox(t, iggytest.StandIn(t, append(opts, iggytest.At(iggytest.V09))...), func(c *Config) { c.Durability = DefaultConfig().Durability })
 }
 
 func TestNativeTopicIsUnsavedUnlessTheOperatorConsents(t *testing.T) {
@@ -26,9 +26,8 @@ func TestNativeTopicIsUnsavedUnlessTheOperatorConsents(t *testing.T) {
 	require.Equal(t, driver.DurabilitySynced, own.Durability)
 	require.Empty(t, own.Info.Unsaved)
 
-	native := iggytest.NewNative(b.server, nil)
-	defer native.Close()
-	require.NoError(t, native.CreateTopic("kafka", "native", 1))
+	buffered := driver.TopicSettings{Partitions: 1, Retention: driver.KeepAll, Durability: driver.DurabilityBuffered}
+	require.NoError(t, b.store.server.CreateTopic(t.Context(), driver.Topic{Stream: "kafka", Name: "native"}, buffered))
 	require.Contains(t, b.topicNames(), "native")
 	p, _ := b.lookUp("native")
 	b.reopen()
@@ -43,7 +42,7 @@ func TestSendIsFlushedOnIggy08(t *testing.T) {
 	server := iggytest.StandIn(t, iggytest.At(iggytest.V08))
 	b := newBox(t, server)
 	p := b.create("orders")
-	flushes := server.Inject(standintest.Fault{Code: wiretest.FlushMessages, Kind: standintest.InTransit})
+	flushes := server.Inject(standintest.Fault{Code: wiretest.FlushMessages, Kind: standintest.SilentBefore})
 	defer flushes.Release()
 	appended := make(chan backend.Appended)
 	go func() { appended <- b.append(p, "a") }()
@@ -80,7 +79,7 @@ func TestCompactedTopicWithASizeLimitIsRewritten(t *testing.T) {
 func TestProducerBeforeTheTailSurvivesARestart(t *testing.T) {
 	b := newBox09(t)
 	p := b.create("orders")
-	payment := recordtest.Values("payment").At(time.Now().UnixMilli()).Producer(7, 0, 0)
+	payment := recordtest.Values("payment").At(time.Now().UnixMilli()).From(7, 0, 0)
 	first := b.produce(p, payment)
 	for range 80 {
 		require.NoError(t, b.append(p, string(make([]byte, 512<<10))).Err)

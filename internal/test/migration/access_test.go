@@ -82,14 +82,11 @@ func TestNewDenialIsHeldBack(t *testing.T) {
 
 func TestReplicaHoldsBackANewDenialUntilItIsDecided(t *testing.T) {
 	p := mirrored(t, gatewaytest.ACLs())
-	denyWrite(t, p.source, "intern")
 	stop := p.inside().following()
-	migratetest.Await(t, "the first DENY", func() bool { return len(writeDenials(t, p.target)) == 1 })
-	p.awaitDifferences(0)
 	denyWrite(t, p.source, "shop")
 	p.awaitDifferences(1)
 	stop()
-	require.Equal(t, []string{"User:intern"}, writeDenials(t, p.target))
+	require.Empty(t, writeDenials(t, p.target))
 	p.options.Gateway = nil
 	_, err := p.promote()
 	require.ErrorContains(t, err, "has gained DENY User:shop")
@@ -131,7 +128,7 @@ func TestFinishKeepsBackfilledRecordsThatLeaveIggy(t *testing.T) {
 
 func TestNativeTopicRefusesAcksAllAndThePlanNamesIt(t *testing.T) {
 	t.Parallel()
-	server := iggytest.StandIn(t, iggytest.At(iggytest.V09))
+	server := iggytest.StandIn(t, iggytest.At(iggytest.V010))
 	native := iggytest.NewNative(server, nil)
 	defer native.Close()
 	require.NoError(t, native.CreateStream("kafka"))

@@ -75,6 +75,7 @@ func TestReplicaFollowsEverything(t *testing.T) {
 	_, err = admin.CreateACLs(ctx, acls("User:alice"))
 	require.NoError(t, err)
 	setQuota(t, p.source, "user", "alice", "producer_byte_rate", 1e6)
+	p.options.AcceptedKinds = []string{"acls"} // the target keeps bob's
 	migratetest.Await(t, "the replica", func() bool {
 		plan := p.plan()
 		return plan.ACLs == 0 && plan.Quotas == 1 && p.status().Safe

@@ -103,10 +103,13 @@ func TestSameOffsets(t *testing.T) {
 func TestAMigrationHasOneMode(t *testing.T) {
 	p := orders(t)
 	p.options.Offsets = ""
-	require.Contains(t, text(p.plan().Findings), "--offsets same keeps them")
-	require.Contains(t, text(p.run().Findings), "--offsets same keeps them")
-	require.Empty(t, p.run().Findings, "only a new migration warns")
-	_, err := p.same().try()
+	_, err := p.try()
+	require.ErrorContains(t, err, "a new migration needs --offsets")
+	p.options.Offsets = migrate.Translated
+	p.run()
+	p.options.Offsets = ""
+	require.Empty(t, p.run().Findings, "only a new migration needs the mode")
+	_, err = p.same().try()
 	require.ErrorContains(t, err, "was started with --offsets translated")
 	_, err = p.promote()
 	require.ErrorContains(t, err, "use finish")

@@ -178,7 +178,9 @@ func TestTopicThatMayNotBeDescribedIsUnknown(t *testing.T) {
 func TestSourceThatHidesAllTopicsIsAnError(t *testing.T) {
 	p := guardedOrders(t)
 	deny(t, p.source, func(b *kadm.ACLBuilder) *kadm.ACLBuilder { return b.Topics("*") }, kadm.OpAll)
-	require.Contains(t, p.fail(), "error: topics: the source shows none")
+	_, err := p.try()
+	require.ErrorContains(t, err, "the source may hide topics")
+	require.Contains(t, text(p.status().Findings), "error: topics: the source shows none")
 }
 
 func TestGroupThatIsNoLongerListedIsUnknown(t *testing.T) {
