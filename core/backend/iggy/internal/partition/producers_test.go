@@ -163,7 +163,7 @@ func TestRebuildIsBounded(t *testing.T) {
 		require.Greater(t, read, int64(writer.RebuildBytes/size))
 		require.Less(t, read, int64(2*writer.RebuildBytes/size))
 		p := f.part(0)
-		require.Less(t, p.producers().Len(), 12)
+		require.Equal(t, 15, p.producers().Len(), "the journal has those before the tail")
 		require.NotNil(t, p.producers().Get(13))
 		for i := range int64(14) {
 			if one := p.producers().Get(i); one != nil {
