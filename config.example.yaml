@@ -304,12 +304,13 @@ iggy:
   # 0.10 (default auto: detect it when the gateway starts).
   protocol: auto
 
-  # The durability of the topics that the gateway creates on Iggy 0.9: write or
-  # fsync (default write). With write, acknowledged records survive a crash of
-  # the Iggy server. With fsync, they also survive a power failure. The key does
-  # not change existing topics. Iggy 0.10 always gets fsync, and on Iggy 0.8 the
-  # server's own configuration decides.
-  durability: write
+  # The durability of the topics that the gateway creates: write, fsync or
+  # best-effort (default fsync). With write, acknowledged records survive a
+  # crash of the Iggy server. With fsync, they also survive a power failure.
+  # Both refuse acks=all for a native client's topic that a crash can lose.
+  # best-effort is fsync without that refusal. The key does not change existing
+  # topics. Iggy 0.10 always gets fsync, and Iggy 0.8 also needs enforce_fsync.
+  durability: fsync
 
   # The iggy.format of new topics that do not set that topic config (default
   # record). With record, Iggy stores one message for each record, which native

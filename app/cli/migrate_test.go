@@ -168,7 +168,7 @@ func TestMigrateWithOtherCredentialsOnEachSide(t *testing.T) {
 	source := migratetest.Connect(t, from.open)
 	source.Create(t, "orders", 1)
 	source.Produce(t, migratetest.Numbered("orders", 0, 0, 3)...)
-	_, err := migrateLine(t, strings.Join([]string{"run",
+	_, err := migrateLine(t, strings.Join([]string{"run --offsets translated",
 		"--from", from.saslSSL, "--from-ca", from.ca, "--from-user alice --from-password-file", from.write(t, "password", password),
 		"--to", to.ssl, "--to-ca", to.ca, "--to-cert", to.client.Certificate, "--to-key", to.client.Key,
 	}, " "), "")
@@ -190,7 +190,7 @@ func TestMigrateCommandLine(t *testing.T) {
 		"translate" + sides:                       "needs offsets",
 		"run --to-user alice" + sides:             "SASL needs --to-user and --to-password-file, or --to-token-file",
 		"run --from-key k.pem" + sides:            "--from-key needs --from-cert",
-		"finish --accept stopped" + sides:         "--accept takes stale and retention",
+		"finish --accept stopped" + sides:         "--accept takes stale, retention, acls",
 		"finish --max-quiet 0" + sides:            "--max-quiet must be above 0",
 		"run --rate fast" + sides:                 "--rate",
 		"run --state-topic a/b" + sides:           "--state-topic",

@@ -25,6 +25,7 @@ import (
 const (
 	stepCreateState = iota + 1
 	stepClaim
+	stepStoreSkips
 	stepCreateTopic
 	stepBegin
 	stepAnnounceCommit

@@ -418,5 +418,8 @@ func TestACLsQuotasAndUsers(t *testing.T) {
 	require.NoError(t, wait())
 
 	p.target = start(t)
+	p.options.SkipACLs = true // or the first run refuses
+	p.run()
+	p.options.SkipACLs = false
 	require.Contains(t, text(p.run().Findings), "2 are not copied, because the target has no authorizer")
 }

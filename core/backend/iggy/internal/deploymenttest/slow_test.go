@@ -192,7 +192,11 @@ func TestCommitsContinueWhileTheJournalIsCompacted(t *testing.T) {
 	}, compactEarly)
 	for _, version := range []iggytest.Version{iggytest.V08, iggytest.V09} {
 		t.Run("active/"+string(version), func(t *testing.T) {
-			simulate(t, func(t *testing.T, c *cluster) { commitDuringCompaction(t, c, sim.Active, slowResponses, time.Second) },
+			delay := time.Second
+			if version == iggytest.V08 { // the flush makes a write three round trips, which together take two seconds
+				delay = 2 * time.Second / 3
+			}
+			simulate(t, func(t *testing.T, c *cluster) { commitDuringCompaction(t, c, sim.Active, slowResponses, delay) },
 				compactEarly, inMode(sim.Active), on(version))
 		})
 	}
