@@ -101,7 +101,7 @@ func TestComposeConfiguration(t *testing.T) {
 	// Earlier releases have stored the data of Iggy 0.8, which 0.9 destroys, in the volume "iggy".
 	for file, want := range map[string]struct{ version, volume, durability string }{
 		"compose.yaml":     {"0.9.0", "iggy-0.9:/app/local_data", "fsync"},
-		"compose-0.8.yaml": {"0.8.0", "iggy:/var/lib/iggy", "write"},
+		"compose-0.8.yaml": {"0.8.0", "iggy:/var/lib/iggy", "fsync"},
 	} {
 		var compose struct{ Services map[string]service }
 		require.NoError(t, yaml.Unmarshal([]byte(deployFile(t, file)), &compose))

@@ -253,6 +253,7 @@ func TestGroupSwitchesTooEarly(t *testing.T) {
 func TestTopicIsCreatedMeanwhile(t *testing.T) {
 	t.Parallel()
 	p := newPair(t, start(t), start(t))
+	p.options.SkipQuotas = true // so that the run has stepStoreSkips
 	p.source.Create(t, "orders", 2)
 	p.source.Produce(t, migratetest.Numbered("orders", 1, 0, 10)...)
 	_, err := p.tapped(func(step int, _ []byte, _ func()) bool {

@@ -3,6 +3,7 @@
 package deploymenttest
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"reflect"
@@ -161,14 +162,23 @@ func eachSlowness(t *testing.T, mode sim.Mode, test func(*testing.T, *cluster, s
 		apply slowness
 		delay time.Duration
 	}{
-		"writes of 1.3 s": {slowWrites, 1300 * time.Millisecond}, "writes of 2 s": {slowWrites, 2 * time.Second}, "responses of 1 s": {slowResponses, time.Second},
+		"writes of 1.3 s": {slowWrites, 1300 * time.Millisecond}, "writes of 2 s": {slowWrites, 2 * time.Second}, "slow responses": {slowResponses, 0},
 	} {
 		for _, version := range []iggytest.Version{iggytest.V08, iggytest.V09} {
 			t.Run(fmt.Sprintf("%s/%s/%s", name, mode, version), func(t *testing.T) {
-				simulate(t, func(t *testing.T, c *cluster) { test(t, c, slow.apply, slow.delay) }, append(options, inMode(mode), on(version))...)
+				simulate(t, func(t *testing.T, c *cluster) { test(t, c, slow.apply, cmp.Or(slow.delay, responseDelay(version))) }, append(options, inMode(mode), on(version))...)
 			})
 		}
 	}
+}
+
+// responseDelay returns the delay of each response with which a write of the journal takes two seconds. That is two
+// round trips, and on Iggy 0.8 a third for the flush.
+func responseDelay(version iggytest.Version) time.Duration {
+	if version == iggytest.V08 {
+		return 2 * time.Second / 3
+	}
+	return time.Second
 }
 
 func TestServiceSlowsInProportion(t *testing.T) {
@@ -192,10 +202,7 @@ func TestCommitsContinueWhileTheJournalIsCompacted(t *testing.T) {
 	}, compactEarly)
 	for _, version := range []iggytest.Version{iggytest.V08, iggytest.V09} {
 		t.Run("active/"+string(version), func(t *testing.T) {
-			delay := time.Second
-			if version == iggytest.V08 { // the flush makes a write three round trips, which together take two seconds
-				delay = 2 * time.Second / 3
-			}
+			delay := responseDelay(version)
 			simulate(t, func(t *testing.T, c *cluster) { commitDuringCompaction(t, c, sim.Active, slowResponses, delay) },
 				compactEarly, inMode(sim.Active), on(version))
 		})
