@@ -129,11 +129,11 @@ func TestFinishKeepsBackfilledRecordsThatLeaveIggy(t *testing.T) {
 func TestNativeTopicRefusesAcksAllAndThePlanNamesIt(t *testing.T) {
 	t.Parallel()
 	// A topic of a cluster is durable only with fsync, and one of another deployment counts as a native client's.
-	server := iggytest.FakeClusterAt(t, iggytest.V09Release).Storage
+	cluster := iggytest.FakeClusterAt(t, iggytest.V09Release)
 	other := gatewaytest.Config(func(c *app.Config) { c.Iggy.InternalStream, c.Iggy.Durability = "other", "write" })
-	_, err := start(t, gatewaytest.Iggy(server.Address(), "kafka"), other).Admin.CreateTopic(t.Context(), 1, 1, nil, "orders")
+	_, err := start(t, gatewaytest.Iggy(cluster.Storage.Address(), "kafka"), other).Admin.CreateTopic(t.Context(), 1, 1, nil, "orders")
 	require.NoError(t, err)
-	p := ordersBetween(t, start(t), start(t, gatewaytest.Iggy(server.Address(), "kafka")))
+	p := ordersBetween(t, start(t), start(t, gatewaytest.Iggy(cluster.Address(), "kafka")))
 	require.Contains(t, text(p.plan().Findings), "error: orders: on the target, acks=all is refused")
 	require.ErrorIs(t, p.target.Client.ProduceSync(t.Context(), &kgo.Record{Topic: "orders"}).FirstErr(), kerr.InvalidRequiredAcks)
 	acksOne := p.target.NewClient(t, kgo.RequiredAcks(kgo.LeaderAck()), kgo.DisableIdempotentWrite())
