@@ -69,8 +69,12 @@ type move struct {
 }
 
 func (m move) args(command string, flags ...string) []string {
-	if m.same && (command == "plan" || command == "run") {
-		flags = append(flags, "--offsets", "same")
+	if command == "plan" || command == "run" {
+		mode := migrate.Translated
+		if m.same {
+			mode = migrate.Same
+		}
+		flags = append(flags, "--offsets", string(mode))
 	}
 	return append([]string{"migrate", command, "--from", m.source.Addr, "--to", m.target.Addr, "--timeout", "5m"}, flags...)
 }

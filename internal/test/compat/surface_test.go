@@ -155,7 +155,11 @@ func (o *tour) migration() {
 	c.produce("orders", 0, recordtest.Values("one", "two"))
 	c.commit("billing", kadm.Offset{Topic: "orders", At: 1, LeaderEpoch: -1})
 	for _, command := range []string{"migrate plan", "migrate run", "migrate status", "migrate verify", "migrate finish"} {
-		o.noteJSON(command, o.run(o.program, command, "--from", source, "--to", target, "--json"))
+		args := []string{"--from", source, "--to", target, "--json"}
+		if command == "migrate plan" || command == "migrate run" {
+			args = append(args, "--offsets", "translated")
+		}
+		o.noteJSON(command, o.run(o.program, command, args...))
 	}
 	o.noteJSON("migrate translate", o.run(o.program, "migrate translate", "--to", target, "--json", "orders:0:1"))
 }

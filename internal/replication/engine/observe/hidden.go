@@ -16,7 +16,8 @@ import (
 // describe. It is false if the operator has chosen the topics.
 //
 // A list of topics omits the hidden ones, but a request that names one is denied. So it asks for the topics in the
-// source's log directories, for a name that matches each ACL, and for a name that should match none.
+// source's log directories, and for a name that should match no ACL. If the source reports no log directories, it
+// asks for the names in the ACLs instead, whose topics need not exist.
 func (o *Observer) HidesTopics(ctx context.Context, scope pair.Scope) (bool, error) {
 	if len(scope.TopicPatterns) > 0 {
 		return false, nil
@@ -26,12 +27,13 @@ func (o *Observer) HidesTopics(ctx context.Context, scope pair.Scope) (bool, err
 		return false, nil
 	}
 	names := []string{"kafka-gateway-migrate-probe"}
+	stored := o.source.Storage(ctx, nil)
 	for _, acl := range acls {
-		if acl.Resource == kmsg.ACLResourceTypeTopic && acl.Name != "*" {
+		if len(stored) == 0 && acl.Resource == kmsg.ACLResourceTypeTopic && acl.Name != "*" {
 			names = append(names, acl.Name)
 		}
 	}
-	for partition := range o.source.Storage(ctx, nil) {
+	for partition := range stored {
 		names = append(names, partition.Topic)
 	}
 	names = slices.DeleteFunc(names, func(name string) bool {
