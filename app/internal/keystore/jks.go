@@ -16,6 +16,9 @@ import (
 // trustedJKS returns the certificates that Java would trust in a JKS store: its trusted certificate
 // entries, and the leaf certificate of each private key.
 func trustedJKS(content []byte, password string) ([]*x509.Certificate, error) {
+	if jks.New().Load(bytes.NewReader(content), nil) == nil { // the store has no password, so ignore one that is given
+		password = ""
+	}
 	store, err := loadJKS(content, password)
 	if err != nil {
 		return nil, err
@@ -87,7 +90,7 @@ func loadJKS(content []byte, password string) (jks.KeyStore, error) {
 func latin1(password string) ([]byte, error) {
 	encoded, err := charmap.ISO8859_1.NewEncoder().Bytes([]byte(password))
 	if err != nil {
-		return nil, errors.New("is a JKS store, whose password is limited to Latin-1 characters here; change it with keytool -storepasswd")
+		return nil, errors.New("is a JKS store, whose password is limited to Latin-1 characters here; change it with keytool -storepasswd and keytool -keypasswd")
 	}
 	return encoded, nil
 }

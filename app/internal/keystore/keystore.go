@@ -31,7 +31,7 @@ var (
 
 // These are remedies for stores that Java opens, and the libraries here do not.
 const (
-	convertToPEM = "convert it to PEM with openssl pkcs12 -nodes"
+	convertToPEM = "convert it to PEM with openssl pkcs12 -nodes -legacy (omit -legacy before OpenSSL 3)"
 	convertToJKS = "convert it with keytool -importkeystore -deststoretype JKS"
 )
 

@@ -6,6 +6,7 @@ import (
 	"encoding/pem"
 	"testing"
 
+	jks "github.com/pavlo-v-chernykh/keystore-go/v4"
 	"github.com/stretchr/testify/require"
 	"software.sslmate.com/src/go-pkcs12"
 
@@ -37,5 +38,23 @@ func TestAStoreInBERNamesAConversion(t *testing.T) {
 	ber := append(append([]byte{0x30, 0x80}, der[4:]...), 0, 0) // the outer sequence, with an indefinite length
 	_, err := keystore.KeyPair(ber, "secret", "")
 	require.ErrorContains(t, err, "in BER")
-	require.ErrorContains(t, err, "openssl pkcs12")
+	require.ErrorContains(t, err, "openssl pkcs12 -nodes -legacy")
+}
+
+func TestAJKSTruststoreWithoutAPasswordTakesAny(t *testing.T) {
+	t.Parallel()
+	store := jks.New()
+	require.NoError(t, store.Load(bytes.NewReader(read(t, "trust.jks")), []byte("secret")))
+	var open bytes.Buffer
+	require.NoError(t, store.Store(&open, nil))
+	_, err := keystore.Trusted(open.Bytes(), "changeit")
+	require.NoError(t, err)
+}
+
+func TestAKeyThatCannotBeDecryptedNamesItsConversion(t *testing.T) {
+	t.Parallel()
+	for name, remedy := range map[string]string{"openssl-2des-key.p12": "openssl pkcs12 -nodes -legacy", "own-key-password.p12": "-srcstoretype JKS"} {
+		_, err := keystore.KeyPair(read(t, name), "secret", "")
+		require.ErrorContains(t, err, remedy, name)
+	}
 }

@@ -41,3 +41,18 @@ cp openssl-legacy-key.p12 key-and-other.p12
 keytool -importcert -noprompt -alias other -file "$work/other.pem" -keystore key-and-other.p12 -storepass secret
 export_p12 -name alice -in "$work/alice.pem" -inkey "$work/alice.key" -out leaf-and-ca.p12
 trust leaf-and-ca.p12 PKCS12
+
+export_p12 -legacy -keypbe PBE-SHA1-2DES -in "$work/alice.pem" -inkey "$work/alice.key" -out openssl-2des-key.p12
+
+# keytool cannot give a key in a PKCS12 store a password of its own, but Java's API can.
+cat >"$work/Rekey.java" <<'END'
+class Rekey {
+	public static void main(String[] args) throws Exception {
+		var password = "secret".toCharArray();
+		var store = java.security.KeyStore.getInstance(new java.io.File("openssl-key.p12"), password);
+		store.setKeyEntry("alice", store.getKey("alice", password), "another".toCharArray(), store.getCertificateChain("alice"));
+		store.store(new java.io.FileOutputStream("own-key-password.p12"), password);
+	}
+}
+END
+java "$work/Rekey.java"
