@@ -9,14 +9,9 @@ import (
 
 	"github.com/iggykafka/gateway/admin/internal/browse"
 	"github.com/iggykafka/gateway/admin/internal/viewer"
-	"github.com/iggykafka/gateway/core/topicname"
 	"github.com/iggykafka/gateway/internal/groups/groupconfig"
+	"github.com/iggykafka/gateway/internal/topics/deadletter"
 )
-
-// deadLetterPrefixes begin the headers "topic", "partition" and "offset" with which a dead letter names
-// its original. They are those of share groups, Kafka Connect, Kafka Streams, Spring Kafka, Spring Cloud
-// Stream and Quarkus.
-var deadLetterPrefixes = []string{"__dlq.errors.", "__connect.errors.", "__streams.errors.", "kafka_dlt-original-", "x-original-", "dead-letter-"}
 
 // origin is the record that a dead letter's headers name as its original. Any producer can write such headers, so
 // the console offers the origin as a link or a target, and never acts on it by itself.
@@ -32,22 +27,19 @@ type origin struct {
 
 // originOf returns nil unless an entry is a dead letter.
 func originOf(ctx context.Context, e browse.Entry) *origin {
-	for _, prefix := range deadLetterPrefixes {
-		topic := string(lastHeader(e, prefix+"topic"))
-		if topicname.Check(topic) != nil {
-			continue
-		}
-		o := &origin{Topic: topic, Partition: -1, Copied: e.Key.Data != nil || e.Value.Data != nil}
-		if index := headerNumber(lastHeader(e, prefix+"partition")); index >= 0 && index <= math.MaxInt32 {
-			o.Partition = int32(index)
-		}
-		if offset := headerNumber(lastHeader(e, prefix+"offset")); offset >= 0 && o.Partition >= 0 && viewer.May(ctx, read, viewer.Topic(topic)) {
-			o.original = recordQuery(topic, o.Partition, offset)
-			o.Link = linkWith("message", o.original)
-		}
-		return o
+	topic, prefix := deadletter.Origin(func(name string) []byte { return lastHeader(e, name) })
+	if topic == "" {
+		return nil
 	}
-	return nil
+	o := &origin{Topic: topic, Partition: -1, Copied: e.Key.Data != nil || e.Value.Data != nil}
+	if index := headerNumber(lastHeader(e, prefix+"partition")); index >= 0 && index <= math.MaxInt32 {
+		o.Partition = int32(index)
+	}
+	if offset := headerNumber(lastHeader(e, prefix+"offset")); offset >= 0 && o.Partition >= 0 && viewer.May(ctx, read, viewer.Topic(topic)) {
+		o.original = recordQuery(topic, o.Partition, offset)
+		o.Link = linkWith("message", o.original)
+	}
+	return o
 }
 
 // retries returns the actions that have a dead letter's record processed again. They send the letter if it is a copy,

@@ -197,7 +197,7 @@ func (rr recordReader) decoder(ctx context.Context, topic string) (browse.Decode
 	}
 	limited, cancel := context.WithDeadlineCause(ctx, pageStart(ctx).Add(decodeTimeout), errDecodeTimeout)
 	decoder := rr.registry.TopicDecoder(decode)
-	return func(part schemas.Part, data, header []byte) (*schemas.Decoded, error) {
+	return func(part schemas.Part, data []byte, header schemas.HeaderFunc) (*schemas.Decoded, error) {
 		return decoder.Decode(limited, topic, part, data, header)
 	}, cancel
 }

@@ -103,7 +103,7 @@ func (ra recordActions) makeEditable(ctx context.Context, s *sourceRecord) {
 	decode, cancel := ra.records.decoder(ctx, s.Topic)
 	defer cancel()
 	if decode != nil {
-		if decoded, err := decode(schemas.Value, value, lastHeader(s.Entry, schemas.ValueHeader)); err != nil {
+		if decoded, err := decode(schemas.Value, value, func(name string) []byte { return lastHeader(s.Entry, name) }); err != nil {
 			failure = err.Error()
 		} else if decoded != nil {
 			value, s.schema = decoded.JSON, decoded.Schema

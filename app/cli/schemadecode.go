@@ -76,11 +76,13 @@ func (d *schemaDecoder) err() error {
 // decodeField decodes a key or a value in place. It returns the schema, the reason if decoding failed, and a
 // warning if the result is incomplete.
 func (d *schemaDecoder) decodeField(ctx context.Context, r *kgo.Record, part schemas.Part, data *[]byte) (_ *schemas.Schema, reason, warning string) {
-	var header []byte
-	for _, h := range r.Headers {
-		if h.Key == part.Header() {
-			header = h.Value
+	header := func(name string) (value []byte) {
+		for _, h := range r.Headers {
+			if h.Key == name {
+				value = h.Value
+			}
 		}
+		return value
 	}
 	switch decoded, err := d.fields.Decode(ctx, r.Topic, part, *data, header); {
 	case err != nil:

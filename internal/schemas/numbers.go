@@ -8,6 +8,8 @@ import (
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/sr"
+
+	"github.com/iggykafka/gateway/internal/topics/deadletter"
 )
 
 // Java's LongSerializer writes eight big-endian bytes. From 2^24 to 2^56, they look like the prefix with a schema ID
@@ -32,6 +34,9 @@ func (p Part) Header() string {
 	return ValueHeader
 }
 
+// HeaderFunc returns the value of a record's last header of a name, or nil.
+type HeaderFunc func(name string) []byte
+
 // DecodeFunc is [Registry.Decode] or [RestrictedDecoder.Decode].
 type DecodeFunc func(ctx context.Context, data, header []byte) (*Decoded, error)
 
@@ -49,10 +54,12 @@ func (r *Registry) TopicDecoder(decode DecodeFunc) *TopicDecoder {
 }
 
 // Decode is like [Registry.Decode]. But data of a Long's size refers to a schema only if that is in the subject
-// TOPIC-PART, or if it decodes the data and is in a subject that belongs to no other topic or part.
-func (d *TopicDecoder) Decode(ctx context.Context, topic string, part Part, data, header []byte) (*Decoded, error) {
-	if header != nil || len(data) != longSize {
-		return d.decode(ctx, data, header)
+// TOPIC-PART, or if it decodes the data and is in a subject that belongs to no other topic or part. A dead letter
+// may also use the subjects of the topic that it came from.
+func (d *TopicDecoder) Decode(ctx context.Context, topic string, part Part, data []byte, header HeaderFunc) (*Decoded, error) {
+	idHeader := header(part.Header())
+	if idHeader != nil || len(data) != longSize {
+		return d.decode(ctx, data, idHeader)
 	}
 	id, _, err := unframe(data, nil)
 	if err != nil || id == (schemaID{}) {
@@ -65,24 +72,28 @@ func (d *TopicDecoder) Decode(ctx context.Context, topic string, part Part, data
 	if errors.As(decodeErr, new(outage)) {
 		return nil, decodeErr
 	}
+	topics := []string{topic}
+	if origin, _ := deadletter.Origin(header); origin != "" {
+		topics = append(topics, origin)
+	}
 	subjects, err := d.subjectsOf(ctx, id.number)
 	switch {
 	case err != nil && decodeErr == nil:
 		decoded.Incomplete = errors.Join(decoded.Incomplete, fmt.Errorf("it may be a number instead, and the subjects of %v are unknown: %w", id, err))
 		return decoded, nil
-	case err != nil, slices.Contains(subjects, topic+"-"+string(part)):
+	case err != nil, slices.ContainsFunc(topics, func(t string) bool { return slices.Contains(subjects, t+"-"+string(part)) }):
 		return decoded, decodeErr
-	case decodeErr == nil && slices.ContainsFunc(subjects, func(s string) bool { return isOpenTo(topic, s, decoded.Schema.Name) }):
+	case decodeErr == nil && slices.ContainsFunc(subjects, func(s string) bool { return isOpenTo(topics, s, decoded.Schema.Name) }):
 		return decoded, nil
 	}
 	return nil, nil
 }
 
-// isOpenTo reports whether a topic may use a subject that is not named after one of its parts. record is the name of
-// the schema's type.
-func isOpenTo(topic, subject, record string) bool {
+// isOpenTo reports whether one of the topics may use a subject that is not named after one of its parts. record is the
+// name of the schema's type.
+func isOpenTo(topics []string, subject, record string) bool {
 	if other, ok := strings.CutSuffix(subject, "-"+record); ok && record != "" {
-		return other == topic
+		return slices.Contains(topics, other)
 	}
 	_, ofPart := TopicOf(subject)
 	return !ofPart

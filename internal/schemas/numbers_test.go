@@ -19,11 +19,14 @@ func TestANumberIsNoSchemaID(t *testing.T) {
 		t.Cleanup(server.Close)
 		server.SeedSchema(subject, 1, 1, sr.Schema{Schema: `{"type":"record","name":"shop.R","fields":[{"name":"id","type":"int"}]}`})
 		r := open(t, Settings{URL: server.URL()})
-		decode := func(data []byte) bool {
-			decoded, err := r.TopicDecoder(r.Decode).Decode(t.Context(), "orders", Key, data, nil)
+		decodeIn := func(topic, origin string, data []byte) bool {
+			headers := map[string][]byte{"__dlq.errors.topic": []byte(origin)}
+			decoded, err := r.TopicDecoder(r.Decode).Decode(t.Context(), topic, Key, data, func(name string) []byte { return headers[name] })
 			require.NoError(t, err, subject)
 			return decoded != nil
 		}
+		decode := func(data []byte) bool { return decodeIn("orders", "", data) }
+		require.Equal(t, decodes, decodeIn("dlq.orders", "orders", long), "a dead letter is read like its original: %s", subject)
 		require.Equal(t, decodes, decode(long), subject)
 		require.False(t, decode(framed(101327, 1, 2, 3)), "a time in milliseconds")
 		require.True(t, decode(framed(1, 2)), "no number has six bytes")

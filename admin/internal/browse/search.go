@@ -50,7 +50,7 @@ func (s Search) Comparison() *Reading {
 func (s Search) covers(scope Scope) bool { return s.Scope == Anywhere || s.Scope == scope }
 
 // Decoder converts a key or value to JSON; see [schemas.TopicDecoder.Decode].
-type Decoder func(part schemas.Part, data, header []byte) (*schemas.Decoded, error)
+type Decoder func(part schemas.Part, data []byte, header schemas.HeaderFunc) (*schemas.Decoded, error)
 
 // contents decodes, searches and copies the fields of records for one page.
 type contents struct {
@@ -115,11 +115,13 @@ func (c *contents) decode(f *wholeField, r *record.Record) {
 	if f.tried || c.query.Decode == nil {
 		return
 	}
-	var header []byte
-	for h := r.Headers; h.Next(); {
-		if string(h.Name) == f.part.Header() {
-			header = h.Value
+	header := func(name string) (value []byte) {
+		for h := r.Headers; h.Next(); {
+			if string(h.Name) == name {
+				value = h.Value
+			}
 		}
+		return value
 	}
 	f.tried = true
 	f.decoded, f.err = c.query.Decode(f.part, f.raw, header)
