@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/iggykafka/gateway/internal/topics/recordage"
 )
 
 // usualRetention is Kafka's default for retention.ms.
@@ -24,12 +26,17 @@ type retention struct {
 func (p *producer) readRetention(ctx context.Context, admin adminClient) retention {
 	ctx, cancel := context.WithTimeout(ctx, p.timeout)
 	defer cancel()
-	configs, err := configResource{kmsg.ConfigResourceTypeTopic, p.topic, p.topic}.describe(ctx, admin)
+	var question kmsg.Tags
+	recordage.Mark(&question)
+	described, err := configResource{kmsg.ConfigResourceTypeTopic, p.topic, p.topic}.describeWithTags(ctx, admin, question)
 	if err != nil {
 		return retention{usualRetention.Milliseconds(), err}
 	}
+	if recordage.Marked(&described.UnknownTags) {
+		return retention{ms: -1}
+	}
 	values := map[string]string{}
-	for _, c := range configs {
+	for _, c := range described.Configs {
 		values[c.Name] = orEmpty(c.Value)
 	}
 	ms, err := strconv.ParseInt(values["retention.ms"], 10, 64)

@@ -102,7 +102,7 @@ func recordReader(in io.Reader, format string) (readRecord, error) {
 		return lineLayoutReader(in, format)
 	}
 	if lacksLineEnd(format) {
-		in = &singleLineReader{in: in, layout: format}
+		in = &oneRecordReader{in: in, layout: format, lines: 1 + len(lineEnd.FindAllString(format, -1))}
 	}
 	// The layout's records may span lines, so let franz-go read the stream directly.
 	limited := &cappedReader{in: in}
@@ -119,8 +119,13 @@ var (
 	// multiline matches the layout directives whose data may contain a line ending: fields with a
 	// size prefix, JSON values, regular expressions, binary numbers and escaped bytes.
 	multiline = regexp.MustCompile(`%[TKVH]|\{(json|re|big|little|byte|\d)|\\[rx\\]|\r`)
-	// lastField matches a field at the end of a layout, and onlyValue a layout that has nothing but the value.
-	lastField = regexp.MustCompile(`%[a-z](\{[^}]*\})?$`)
+	// lineEnd matches an LF, a CRLF or a CR in a layout, however it is written.
+	lineEnd = regexp.MustCompile(`(\\r|\r|\\x0[dD])?(\\n|\n|\\x0[aA])|\\r|\r|\\x0[dD]`)
+	// openEnd matches a field at the end of a layout that takes the rest of the input, unless its size is given.
+	openEnd = regexp.MustCompile(`%[a-z](\{(hex|base64)\})?$`)
+	// sized matches the directives of binary input, in which a line feed is only a byte: sizes and binary numbers.
+	sized = regexp.MustCompile(`%[TKV]|%[podxye]\{(big|little|byte)`)
+	// onlyValue matches a layout that has nothing but the value.
 	onlyValue = regexp.MustCompile(`^%v(\{[^}]*\})?$`)
 )
 
@@ -134,25 +139,29 @@ func isLineLayout(layout string) bool {
 // lacksLineEnd reports whether nothing in a layout ends a record, so that a field would take in the following lines.
 // For the value alone, that is the way to store a file.
 func lacksLineEnd(layout string) bool {
-	return lastField.MatchString(layout) && !onlyValue.MatchString(layout) && !newline.MatchString(layout) && !multiline.MatchString(layout)
+	return openEnd.MatchString(layout) && !onlyValue.MatchString(layout) && !sized.MatchString(layout)
 }
 
-// singleLineReader fails if its input has a second line.
-type singleLineReader struct {
-	in        io.Reader
-	layout    string
-	lineEnded bool
+// oneRecordReader fails if its input has more lines than one record of the layout. A line ends in LF, CRLF or CR.
+type oneRecordReader struct {
+	in     io.Reader
+	layout string
+	lines  int  // how many more may end
+	last   byte // the byte that was read last
 }
 
-func (s *singleLineReader) Read(p []byte) (int, error) {
-	n, err := s.in.Read(p)
-	if n == 0 {
-		return 0, err
+func (o *oneRecordReader) Read(p []byte) (int, error) {
+	n, err := o.in.Read(p)
+	for _, b := range p[:n] {
+		switch {
+		case b == '\n' && o.last == '\r':
+		case o.lines == 0:
+			return 0, fmt.Errorf(`there are several lines, but --format does not end a record at the end of a line; write '%s\n'`, o.layout)
+		case b == '\n', b == '\r':
+			o.lines--
+		}
+		o.last = b
 	}
-	if s.lineEnded || bytes.IndexByte(p[:n-1], '\n') >= 0 {
-		return 0, fmt.Errorf(`there are several lines, but --format does not end a record at the end of a line; write '%s\n'`, s.layout)
-	}
-	s.lineEnded = p[n-1] == '\n'
 	return n, err
 }
 

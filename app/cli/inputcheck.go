@@ -57,16 +57,17 @@ func (c *inputCheck) check(r *inputRecord) error {
 }
 
 func (c *inputCheck) checkTimestamp(r *inputRecord) error {
-	switch ms := r.Timestamp.UnixMilli(); {
+	ms := r.Timestamp.UnixMilli()
+	switch {
 	case r.Timestamp.IsZero():
+		return nil
 	case !time.Unix(0, r.Timestamp.UnixNano()).Equal(r.Timestamp): // franz-go uses UnixNano, which would overflow
 		return fmt.Errorf("the timestamp %d is out of range; write milliseconds since 1970, not microseconds or nanoseconds", ms)
 	case ms >= 1e8 && ms < 1e10: // read as seconds, these would be the years 1973 to 2286
-		c.warn(r, "timestamp", fmt.Sprintf("has the timestamp %d, which looks like seconds; it is read as milliseconds, so it is in 1970 and retention may delete the record", ms))
-	default:
-		if text := c.retention().warning(r.Timestamp); text != "" {
-			c.warn(r, "expired", text)
-		}
+		c.warn(r, "timestamp", fmt.Sprintf("has the timestamp %d, which looks like seconds; it is read as milliseconds, so it is in 1970", ms))
+	}
+	if text := c.retention().warning(r.Timestamp); text != "" {
+		c.warn(r, "expired", text)
 	}
 	return nil
 }
