@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/iggykafka/gateway/core/backend"
+	"github.com/iggykafka/gateway/internal/topics/recordage"
 )
 
 // This file finds out whether a change of configs would delete stored records, so that the form can ask first.
@@ -37,14 +38,19 @@ func (p *actionPage) Question() *lossQuestion {
 }
 
 // cleanupConfigs has the configs by which a topic loses records.
-type cleanupConfigs struct{ policy, age, size configRow }
+type cleanupConfigs struct {
+	policy, age, size configRow
+	// fromAppend is set if the age counts from a record's append, and not from its timestamp.
+	fromAppend bool
+}
 
 func (ta topicActions) cleanupOf(t backend.Topic) cleanupConfigs {
 	rows := map[string]configRow{}
 	for _, row := range configsOf(ta.catalog, t).all() {
 		rows[row.Name] = row
 	}
-	return cleanupConfigs{policy: rows["cleanup.policy"], age: rows["retention.ms"], size: rows["retention.bytes"]}
+	age := rows["retention.ms"]
+	return cleanupConfigs{policy: rows["cleanup.policy"], age: age, size: rows["retention.bytes"], fromAppend: recordage.FromAppend(ta.store, age.origin)}
 }
 
 func (c cleanupConfigs) compacts() bool { return strings.Contains(c.policy.Value, "compact") }
@@ -88,9 +94,17 @@ func (ta topicActions) askAboutLoss(ctx context.Context, p *actionPage, changes 
 		}
 	}
 	age, limited := after.limit(after.age)
-	if old, wasLimited := before.limit(before.age); limited && (!wasLimited || age < old) {
+	turnsToTimestamps := before.fromAppend && !after.fromAppend // then even a longer retention can delete records
+	if old, wasLimited := before.limit(before.age); limited && (!wasLimited || age < old || turnsToTimestamps) {
 		deletes, err := ta.hasRecordsBefore(ctx, p.Topic, time.Now().Add(expiringSoon).UnixMilli()-age)
-		check(after.age, "its records that are older than that", deletes, err)
+		what := "its records whose timestamps are older than that"
+		if after.fromAppend {
+			what = "its records that were written longer ago than that"
+		}
+		if after.fromAppend && deletes && age > expiringSoon.Milliseconds() {
+			err = errAppendTimeUnknown
+		}
+		check(after.age, what, deletes, err)
 	}
 	size, limited := after.limit(after.size)
 	if old, wasLimited := before.limit(before.size); limited && (!wasLimited || size < old) {
@@ -107,6 +121,9 @@ func (ta topicActions) askAboutLoss(ctx context.Context, p *actionPage, changes 
 	}
 	return q
 }
+
+// errAppendTimeUnknown is for records with old timestamps, which may have been written at any time since.
+var errAppendTimeUnknown = errors.New("the time of the append is unknown")
 
 // hasRecordsBefore reports whether a partition of the topic begins with a record from before a time.
 func (ta topicActions) hasRecordsBefore(ctx context.Context, t backend.Topic, ms int64) (bool, error) {

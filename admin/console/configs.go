@@ -24,6 +24,7 @@ type configRow struct {
 	Own                                bool   // set on the topic
 	IfEmpty                            string // what an empty field of a form stands for
 	kind                               kmsg.ConfigType
+	origin                             kmsg.ConfigSource
 }
 
 var configColumns = columns[configRow]{
@@ -45,7 +46,7 @@ func configsOf(catalog *topicconfig.Catalog, t backend.Topic) (configs topicConf
 	for _, e := range entries {
 		row := configRow{
 			Name: e.Name, Value: e.Value, Source: source(e.Source), Documentation: e.Documentation,
-			Own: e.Source == kmsg.ConfigSourceDynamicTopicConfig, kind: e.Type,
+			Own: e.Source == kmsg.ConfigSourceDynamicTopicConfig, kind: e.Type, origin: e.Source,
 		}
 		if d, _ := catalog.Lookup(e.Name); d.Effective || row.Own {
 			configs.Effective = append(configs.Effective, row)

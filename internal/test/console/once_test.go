@@ -160,6 +160,26 @@ func TestConfigsThatDeleteRecordsNeedConsent(t *testing.T) {
 	g.submit(t, path, "set.retention.ms=1h"+consent, http.StatusOK, "retention.ms is now 1 hour")
 }
 
+func TestTheQuestionKnowsFromWhenRetentionCounts(t *testing.T) {
+	t.Parallel()
+	g := run(t, acting())
+	g.create(t, "orders", 1, &kgo.Record{Timestamp: time.Now().Add(-60 * 24 * time.Hour)})
+	const path = "edit-configs?name=orders"
+	// The default keeps this record for seven days. A retention that is set goes by its timestamp.
+	for _, retention := range []string{"7d", "30d"} {
+		g.submit(t, path, "set.retention.ms="+retention, http.StatusConflict, "loses its records whose timestamps are older")
+	}
+	g.submit(t, path, "set.retention.ms=90d", http.StatusOK, "is now 90 days")
+	g.submit(t, path, "was.retention.ms=90d&set.retention.ms=", http.StatusConflict, "may lose its records that were written longer ago")
+}
+
+func TestTheBackButtonFillsInNoForm(t *testing.T) {
+	t.Parallel()
+	g := run(t, acting())
+	g.seed(t)
+	require.Contains(t, g.page(t, "produce?name=orders"), `method="post" autocomplete="off"`)
+}
+
 func TestSearchTakesWhatUsersPaste(t *testing.T) {
 	t.Parallel()
 	g := run(t)
@@ -195,4 +215,13 @@ func TestAFilteredViewSaysSo(t *testing.T) {
 		require.NotRegexp(t, "No group lags|There are no groups", page)
 	}
 	require.NotContains(t, run(t).page(t, ""), "This view is filtered")
+}
+
+func TestGoingBackAfterASkipReportsNoFailure(t *testing.T) {
+	t.Parallel()
+	g := run(t, acting())
+	g.seed(t)
+	g.submit(t, aSkip, "from=3", http.StatusOK, "was skipped")
+	_, _, page := g.exchange(t, http.MethodGet, "/console/"+aSkip, "")
+	require.Contains(t, words(page), "That is not possible. orders/0: the group is already past offset 3")
 }
