@@ -31,7 +31,8 @@ func (l loaded) otherBackendSettings() (findings doctor.Report) {
 	_, explicit := l.origin["storage.backend"] // l.origin has an entry for each key that is set
 	keys := map[chosen.Choice][]string{}
 	for _, k := range l.keyTree().Keys() {
-		_, isSet := l.origin[k.Name]
+		origin, hasOrigin := l.origin[k.Name]
+		isSet := hasOrigin && origin != devOrigin // the user cannot remove a default of --dev
 		// A copy of config.example.yaml sets every key, including storage.backend. So if the
 		// backend was chosen explicitly, keys that have their default value cause no warning.
 		copiedDefault := explicit && k.String() == defaults[k.Name]

@@ -18,9 +18,12 @@ func TestSettingsOfTheOtherBackend(t *testing.T) {
 	for text, want := range map[string]string{
 		"iggy.address: 127.0.0.1:8090":                             "storage.backend is embedded, which ignores iggy.address",
 		"{iggy: {standby: true, token: x}, sasl.iggy.timeout: 1s}": "storage.backend is embedded, which ignores iggy.token, iggy.standby, sasl.iggy.timeout",
-		"storage: {backend: iggy, sync: true, open_files: 100}":    "storage.backend is iggy, which ignores storage.sync, storage.open_files",
+		"storage: {backend: iggy, sync: false, open_files: 100}":   "storage.backend is iggy, which ignores storage.sync, storage.open_files",
 		"storage: {backend: iggy, size_limit: 80%}":                "storage.backend is iggy, which ignores storage.size_limit",
 		"storage: {backend: memory, dir: /data, open_files: 100}":  "storage.backend is memory, which ignores storage.dir",
+		"{dev: true, storage.must_exist: true}":                    "storage.backend is memory, which ignores storage.must_exist",
+		"dev: true":                                                "",
+		"{dev: true, storage.backend: iggy}":                       "",
 		"storage: {dir: /data, sync: true}":                        "",
 		"{storage.backend: iggy, iggy.address: 'iggy:8090'}":       "",
 		execute("config", "--example").out:                         "",
