@@ -260,9 +260,9 @@ resources() {
 
 # start_backend BACKEND DIRECTORY starts a gateway, and for the backend iggy its server.
 start_backend() {
-	local storage=(--storage.dir "$2")
+	local storage=(--storage.dir "$2" --storage.sync=false)
 	if [ "$1" = iggy ]; then
-		storage=(--storage.backend iggy --iggy.address 127.0.0.1:19096)
+		storage=(--storage.backend iggy --iggy.address 127.0.0.1:19096 --iggy.durability write)
 		start iggy 'server running' IGGY_ROOT_USERNAME=iggy IGGY_ROOT_PASSWORD=iggy IGGY_TCP_ADDRESS=127.0.0.1:19096 \
 			IGGY_HTTP_ENABLED=false IGGY_QUIC_ENABLED=false IGGY_WEBSOCKET_ENABLED=false IGGY_SYSTEM_PATH="$2" \
 			IGGY_PERSONAL_ACCESS_TOKEN_CLEANER_ENABLED=false \

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 	"time"
 
@@ -29,6 +30,23 @@ func TestFormatRows(t *testing.T) {
 		require.Positive(t, got[figure], figure)
 	}
 	require.InDelta(t, 0.2, got["disk for zstd 1 MB"], 0.15, "the records are stored compressed")
+}
+
+// Kafka runs without fsync, so the gateways' defaults would make the comparison unfair.
+func TestGatewaysSyncOnlyOnRequest(t *testing.T) {
+	for fsync, want := range map[bool][2]string{false: {"false", "write"}, true: {"true", "fsync"}} {
+		d := formatsRun{fsync: fsync}
+		d.gateway = "false" // a program that exits at once
+		s, err := d.start(t.Context(), embeddedName)
+		require.Error(t, err)
+
+		flags := map[string]string{} // the last value of a flag counts
+		for _, arg := range s.cmd.Args {
+			name, value, _ := strings.Cut(arg, "=")
+			flags[name] = value
+		}
+		require.Equal(t, want, [2]string{flags["--storage.sync"], flags["--iggy.durability"]})
+	}
 }
 
 func TestFileGrowthIgnoresDeletions(t *testing.T) {

@@ -147,9 +147,9 @@ func (s *localServer) runGateway(ctx context.Context, iggy, stream string) error
 		"--iggy.stream", stream, "--iggy.internal_stream", internalStream(stream))
 }
 
-// runWithStorage is run for a gateway. The flags that its command already has take precedence.
+// runWithStorage is run for a gateway, without fsync as in Kafka's defaults. The flags that its command already has take precedence.
 func (s *localServer) runWithStorage(ctx context.Context, storageFlags ...string) error {
-	common := []string{"--listen", s.addr, "--admin.listen", "", "--groups.initial_rebalance_delay", "0s"}
+	common := []string{"--listen", s.addr, "--admin.listen", "", "--groups.initial_rebalance_delay", "0s", "--storage.sync=false", "--iggy.durability=write"}
 	s.cmd.Args = slices.Insert(s.cmd.Args, 1, append(common, storageFlags...)...)
 	return s.run(ctx, func() error { return s.ping(ctx) })
 }

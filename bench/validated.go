@@ -94,7 +94,7 @@ func startValidating(ctx context.Context, program, topics, schema string, env ..
 		return nil, err
 	}
 	g.cmd.Env = append(os.Environ(), env...)
-	g.cmd.Args = append(g.cmd.Args, "--listen", g.addr, "--admin.listen=",
+	g.cmd.Args = append(g.cmd.Args, "--listen", g.addr, "--admin.listen=", "--storage.sync=false",
 		"--plugins.jsonschema.rules.bench.topics", topics, "--plugins.jsonschema.rules.bench.schema", file)
 	return g, g.run(ctx, func() error { return g.ping(ctx) })
 }
