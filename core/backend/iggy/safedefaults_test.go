@@ -44,11 +44,12 @@ func TestSendIsFlushedOnIggy08(t *testing.T) {
 	p := b.create("orders")
 	flushes := server.Inject(standintest.Fault{Code: wiretest.FlushMessages, Kind: standintest.SilentBefore})
 	defer flushes.Release()
-	appended := make(chan backend.Appended)
+	appended := make(chan backend.Appended, 1)
 	go func() { appended <- b.append(p, "a") }()
 	require.Eventually(t, func() bool { return flushes.Hits() > 0 }, time.Minute, time.Millisecond)
+	require.Empty(t, appended, "the record is acknowledged before its flush")
 	flushes.Release()
-	<-appended
+	require.NoError(t, (<-appended).Err)
 }
 
 func TestOnlyAGatewayBehindAProxyFences(t *testing.T) {

@@ -3,7 +3,6 @@
 package deploymenttest
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"reflect"
@@ -162,23 +161,14 @@ func eachSlowness(t *testing.T, mode sim.Mode, test func(*testing.T, *cluster, s
 		apply slowness
 		delay time.Duration
 	}{
-		"writes of 1.3 s": {slowWrites, 1300 * time.Millisecond}, "writes of 2 s": {slowWrites, 2 * time.Second}, "slow responses": {slowResponses, 0},
+		"writes of 1.3 s": {slowWrites, 1300 * time.Millisecond}, "writes of 2 s": {slowWrites, 2 * time.Second}, "responses of 1 s": {slowResponses, time.Second},
 	} {
 		for _, version := range []iggytest.Version{iggytest.V08, iggytest.V09} {
 			t.Run(fmt.Sprintf("%s/%s/%s", name, mode, version), func(t *testing.T) {
-				simulate(t, func(t *testing.T, c *cluster) { test(t, c, slow.apply, cmp.Or(slow.delay, responseDelay(version))) }, append(options, inMode(mode), on(version))...)
+				simulate(t, func(t *testing.T, c *cluster) { test(t, c, slow.apply, slow.delay) }, append(options, inMode(mode), on(version))...)
 			})
 		}
 	}
-}
-
-// responseDelay returns the delay of each response with which a write of the journal takes two seconds. That is two
-// round trips, and on Iggy 0.8 a third for the flush.
-func responseDelay(version iggytest.Version) time.Duration {
-	if version == iggytest.V08 {
-		return 2 * time.Second / 3
-	}
-	return time.Second
 }
 
 func TestServiceSlowsInProportion(t *testing.T) {
@@ -202,8 +192,7 @@ func TestCommitsContinueWhileTheJournalIsCompacted(t *testing.T) {
 	}, compactEarly)
 	for _, version := range []iggytest.Version{iggytest.V08, iggytest.V09} {
 		t.Run("active/"+string(version), func(t *testing.T) {
-			delay := responseDelay(version)
-			simulate(t, func(t *testing.T, c *cluster) { commitDuringCompaction(t, c, sim.Active, slowResponses, delay) },
+			simulate(t, func(t *testing.T, c *cluster) { commitDuringCompaction(t, c, sim.Active, slowResponses, time.Second) },
 				compactEarly, inMode(sim.Active), on(version))
 		})
 	}

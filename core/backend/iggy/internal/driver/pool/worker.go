@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"math/rand/v2"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -25,7 +26,7 @@ const (
 	// pingInterval is how long a connection is idle before a ping. A server that verifies heartbeats
 	// may drop a client after 6 s.
 	pingInterval = 2 * time.Second
-	// slowRequest is the duration of a round trip from which Conn.pingAhead is worth the 40 ms that it can cost.
+	// slowRequest is the duration of a round trip from which pipelining is worth the 40 ms that it can cost.
 	slowRequest = 200 * time.Millisecond
 )
 
@@ -247,7 +248,14 @@ func (w *worker) answer(c *Conn, timer *watchdog, call *call) {
 // execute sends a request and classifies its result. After an error the connection is closed.
 func (w *worker) execute(c *Conn, timer *watchdog, r *Request) (Response, error) {
 	e := &exchange{frame: r.Frame, payload: r.Payload, number: w.session.Seal(r.Frame), memory: r.Memory, write: r.Write}
+	if r.FollowUp != nil && w.took >= slowRequest {
+		e.next = &exchange{number: w.session.Seal(r.FollowUp)}
+		e.payload = append(slices.Clip(e.payload), r.FollowUp)
+	}
 	response, verdict, err := w.await(c, timer, r, e)
+	if verdict == Answered && r.FollowUp != nil && (response.Status == 0 || e.next != nil) {
+		response.FollowUp, verdict, err = w.followUp(c, timer, r, e.next != nil)
+	}
 	if verdict != Answered {
 		c.close(err)
 	}
@@ -264,6 +272,30 @@ func (w *worker) execute(c *Conn, timer *watchdog, r *Request) (Response, error)
 		return Response{}, lost
 	}
 	return Response{}, driver.Unavailable(err)
+}
+
+// followUp returns the response to Request.FollowUp, which it sends unless it was pipelined. It has a request timeout
+// of its own, because Nagle's algorithm can delay even a pipelined response by a round trip. It leaves w.took alone,
+// because its duration says nothing about the network.
+func (w *worker) followUp(c *Conn, timer *watchdog, r *Request, pipelined bool) (_ *Response, _ Verdict, err error) {
+	var response Response
+	start := w.pool.timeouts.now()
+	timer.arm(start)
+	if pipelined {
+		response, err = c.receive()
+	} else {
+		response, err = c.exchange(&exchange{frame: r.FollowUp, number: w.session.Seal(r.FollowUp), write: true})
+	}
+	timer.disarm()
+	w.noteOutcome(start, err)
+	if err != nil {
+		return nil, Undecided, c.cause // err may match ErrNotSent, but the write was sent
+	}
+	verdict, err := w.pool.protocol.Judge(r, response)
+	if verdict != Answered && verdict != AnsweredLast {
+		verdict = Undecided // whatever became of the follow-up, the write was executed
+	}
+	return &response, verdict, err
 }
 
 // await makes round trips until the verdict is not Pending.
@@ -311,12 +343,16 @@ func (w *worker) roundTrip(c *Conn, timer *watchdog, r *Request, e *exchange) (R
 
 // observe records a round trip that has just ended.
 func (w *worker) observe(name Name, start time.Duration, err error) {
+	w.took = w.pool.timeouts.now() - start
+	w.pool.opts.Metrics.Observe(name, w.took)
+	w.noteOutcome(start, err)
+}
+
+// noteOutcome records whether the server has responded to a request.
+func (w *worker) noteOutcome(start time.Duration, err error) {
 	p := w.pool
-	end := p.timeouts.now()
-	w.took = end - start
-	p.opts.Metrics.Observe(name, w.took)
 	if err == nil {
-		p.state.responded(end)
+		p.state.responded(p.timeouts.now())
 	} else if errors.Is(err, transport.ErrTimeout) {
 		p.opts.Metrics.timeouts.Inc()
 		p.state.timedOut(start)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"io"
 	"net"
+	"slices"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -142,4 +143,67 @@ func TestResponsesToTwoPingsAreNotMixedUp(t *testing.T) {
 		s.respond(second)
 		require.False(t, s.conn.isClosed())
 	})
+}
+
+// offerWithFollowUp gives the worker a write with a follow-up, after a round trip of the given duration. It returns once
+// the server has the write.
+func (s slowConn) offerWithFollowUp(ping []byte, took time.Duration) (_ *call, write []byte) {
+	time.Sleep(took)
+	s.respond(ping)
+	c, taken := s.offer(Request{Frame: request('a'), FollowUp: request('f'), Write: true, Name: NameSend})
+	require.True(s.t, taken)
+	write = <-s.requests
+	synctest.Wait()
+	return c, write
+}
+
+func TestFollowUpIsPipelinedOnASlowConnection(t *testing.T) {
+	withSlowConn(t, new(unnumbered), func(t *testing.T, s slowConn, ping []byte) {
+		c, write := s.offerWithFollowUp(ping, slowRequest)
+		require.Len(t, s.requests, 1)
+		followUp := <-s.requests
+		s.respond(slices.Concat(write, followUp))
+		require.NoError(t, <-c.done)
+		require.Equal(t, write, c.response.Header)
+		require.Equal(t, followUp, c.response.FollowUp.Header)
+		require.False(t, s.conn.isClosed())
+	})
+}
+
+// Nagle's algorithm would delay a pipelined response by 40 ms.
+func TestFollowUpWaitsOnAFastConnection(t *testing.T) {
+	withSlowConn(t, new(unnumbered), func(t *testing.T, s slowConn, ping []byte) {
+		c, write := s.offerWithFollowUp(ping, 0)
+		require.Empty(t, s.requests)
+		s.respond(write)
+		require.Empty(t, c.done)
+		s.respond(<-s.requests)
+		require.NoError(t, <-c.done)
+		require.Equal(t, request('f'), c.response.FollowUp.Header)
+	})
+}
+
+func TestRefusedWriteAwaitsItsPipelinedFollowUp(t *testing.T) {
+	withSlowConn(t, new(unnumbered), func(t *testing.T, s slowConn, ping []byte) {
+		c, _ := s.offerWithFollowUp(ping, slowRequest)
+		s.respond(request('!'))
+		require.Empty(t, c.done, "the next request would get the follow-up's response")
+		s.respond(<-s.requests)
+		require.NoError(t, <-c.done)
+		require.NotZero(t, c.response.Status)
+	})
+}
+
+func TestWriteIsLostWithItsFollowUp(t *testing.T) {
+	for name, took := range map[string]time.Duration{"fast": 0, "slow": slowRequest} {
+		t.Run(name, func(t *testing.T) {
+			withSlowConn(t, new(unnumbered), func(t *testing.T, s slowConn, ping []byte) {
+				c, write := s.offerWithFollowUp(ping, took)
+				s.respond(write)
+				err := <-c.done
+				require.ErrorAs(t, err, new(*LostError))
+				require.ErrorIs(t, err, transport.ErrTimeout)
+			})
+		})
+	}
 }
