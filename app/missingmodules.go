@@ -18,7 +18,7 @@ func (l loaded) setsCoordinator() bool { return l.origin[coordinatorKey] != "" }
 // defaultCoordinator selects memory in a program whose modules do not offer durable, unless the user has chosen a
 // coordinator. choices is as for [loaded.check].
 func (l *loaded) defaultCoordinator(choices map[string][]string) {
-	if choices != nil && !l.setsCoordinator() && l.Groups.Coordinator == "durable" && !slices.Contains(choices[coordinatorKey], "durable") {
+	if len(choices) > 0 && !l.setsCoordinator() && l.Groups.Coordinator == "durable" && !slices.Contains(choices[coordinatorKey], "durable") {
 		l.Groups.Coordinator = "memory"
 	}
 }

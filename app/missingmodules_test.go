@@ -26,7 +26,7 @@ func TestSettingsWithoutTheirModulesAreReported(t *testing.T) {
 		"standard gateway":  {gateway.Plugins(), both, nil},
 		"neither module":    {parts, both, []string{noRegistry, fixedCoordinator}},
 		"with the registry": {fx.Options(parts, gateway.Registry()), both, []string{fixedCoordinator}},
-		"defaults":          {parts, "--groups.coordinator=memory", nil},
+		"defaults":          {parts, "", nil},
 		"defaults of --dev": {parts, "--dev", nil},
 	} {
 		t.Run(name, func(t *testing.T) {

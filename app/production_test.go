@@ -230,7 +230,10 @@ func TestDefaultGatewayFailsTheChecklist(t *testing.T) {
 	require.Eventually(t, func() bool { return s.run("", "topics", "list", "-b", address).code == exitOK }, time.Minute, 50*time.Millisecond)
 	code, report := s.checkProduction(flags...)
 	require.Equal(t, exitFailed, code)
-	require.Subset(t, failedChecks(report), []string{"encryption", "authentication", "authorization", "admin port", "durability"})
+	require.Subset(t, failedChecks(report), []string{"encryption", "authentication", "authorization", "admin port"})
+	require.NotContains(t, failedChecks(report), "durability")
+	_, report = s.checkProduction(append(flags, "--storage.sync=false")...)
+	require.Contains(t, failedChecks(report), "durability")
 }
 
 func failedChecks(report doctor.Report) (checks []string) {

@@ -132,7 +132,7 @@ func TestMistakesAreRefused(t *testing.T) {
 		p.args = append(p.args, flags...)
 		return p
 	}
-	dialProgram(t, with(1, "--advertise=127.0.0.1:9"))
+	dialProgram(t, with(1, "--advertise=127.0.0.1:9", "--groups.coordinator=memory")) // a gateway that sets no coordinator may join it
 	for flag, want := range map[string]string{
 		"--iggy.stream=staging":           `iggy.stream: is "staging" here, but "kafka" on the other gateways;`,
 		"--groups.coordinator=durable":    `groups.coordinator: is "durable" here, but "memory" on the other gateways;`,

@@ -43,6 +43,9 @@ func TestScenarios(t *testing.T) {
 	t.Parallel()
 	datadriven.Walk(t, "testdata", func(t *testing.T, path string) {
 		s := &scenario{addr: gatewaytest.Start(t, gatewaytest.Config(func(c *app.Config) {
+			if strings.HasSuffix(path, "groups.txt") { // the commands must find a group that has only offsets
+				c.Groups.Coordinator = "memory"
+			}
 			if strings.HasSuffix(path, "security.txt") {
 				c.Authorization.Authorizer, c.Authorization.SuperUsers = "acls", []string{"User:ANONYMOUS"}
 			}

@@ -109,7 +109,7 @@ func TestDocumentedCompositions(t *testing.T) {
 		{
 			source: "package gateway", name: "Plugins",
 			options: with{list(gateway.Plugins())},
-			checks:  checks(consumes, forgetsMembers),
+			checks:  checks(consumes, keepsMembers),
 		},
 		{
 			source: "plugin.New", name: "the parts of Plugins",
@@ -219,7 +219,7 @@ func TestDocumentedCompositions(t *testing.T) {
 		},
 		{
 			source: "package coordinator/chosen", name: "memory",
-			options: with{withCoordinator(candidates, gateway.Ledger())},
+			options: with{withCoordinator(candidates, gateway.Ledger()), selected("memory")},
 			checks:  checks(consumes, forgetsMembers),
 		},
 		{

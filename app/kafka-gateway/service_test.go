@@ -96,7 +96,7 @@ func TestStandbyReportsThatItIsReady(t *testing.T) {
 func TestJournalGetsPriorities(t *testing.T) {
 	t.Parallel()
 	for _, format := range []string{"console", "json"} {
-		s := launchService(t, prepare(t, "gateway", "--log.format", format, "--storage.sync", "--storage.backend=iggy", "--iggy.address", porttest.Address(t)))
+		s := launchService(t, prepare(t, "gateway", "--log.format", format, "--storage.sync=false", "--storage.backend=iggy", "--iggy.address", porttest.Address(t)))
 		require.Regexp(t, "^<4>[2{]", s.logs(t, "storage.sync"), "a warning about a key of another backend")
 		s.logs(t, "waiting for the Iggy server")
 		require.NoError(t, s.Process.Signal(syscall.SIGHUP))

@@ -40,7 +40,7 @@ var joins = map[string]func(p *producer, instance *string) identity{
 func TestOpenTransactionSendsOffsetsAfterTheGroupsAreLost(t *testing.T) {
 	clienttest.EachStorage(t, func(t *testing.T, storage clienttest.Storage) {
 		storage = storage.Lasting(t)
-		noDelay := func(c *app.Config) { c.Groups.InitialRebalanceDelay = 0 }
+		noDelay := func(c *app.Config) { c.Groups.Coordinator, c.Groups.InitialRebalanceDelay = "memory", 0 }
 		type worker struct {
 			*producer
 			join func() identity

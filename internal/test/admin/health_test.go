@@ -70,7 +70,7 @@ func TestReadyAtStartAndStop(t *testing.T) {
 			}))
 	})
 	require.Equal(t, []string{
-		"not ready\nlistener: gateway is not accepting connections yet\nstore: backend unavailable\n",
+		"not ready\nlistener: gateway is not accepting connections yet\nstore: backend unavailable\ncoordinator: groups are being loaded\n",
 		"not ready\nlistener: gateway is shutting down and no longer accepts connections\nstore: backend unavailable\n",
 	}, during)
 }
