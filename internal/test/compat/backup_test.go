@@ -54,7 +54,7 @@ func restoreBackup(t *testing.T, p program, fixture string, flags ...string) (di
 func TestBackupFixtures(t *testing.T) {
 	t.Parallel()
 	eachRecording(t, "backup", func(t *testing.T, fixture string) {
-		requireUnchanged(t, fixture, embeddedFlags(restoreBackup(t, current(), fixture)))
+		requireUnchanged(t, fixture, embeddedFlags(restoreBackup(t, current(), fixture, "--fence-clients=false")))
 	})
 }
 

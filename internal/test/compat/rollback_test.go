@@ -48,12 +48,12 @@ func rollBackAfterBackup(t *testing.T, old program) {
 	t.Parallel()
 	fixture := t.TempDir()
 	original := backUpFeatures(t, current(), fixture)
-	fenced := restoreBackup(t, current(), fixture, "--fence-clients")
-	for _, dir := range []string{original, fenced, restoreBackup(t, current(), fixture)} {
+	fenced := restoreBackup(t, current(), fixture)
+	for _, dir := range []string{original, fenced, restoreBackup(t, current(), fixture, "--fence-clients=false")} {
 		require.Contains(t, old.run(t, "storage", "verify", "--storage.dir="+dir), "No problems found.")
 	}
 	old.serve(t, embeddedFlags(fenced)...).kill()
-	restored, _ := inspect(t, old, fixture, embeddedFlags(restoreBackup(t, current(), fixture)))
+	restored, _ := inspect(t, old, fixture, embeddedFlags(restoreBackup(t, current(), fixture, "--fence-clients=false")))
 	observed, _ := inspect(t, old, fixture, embeddedFlags(original))
 	require.Equal(t, observed, restored)
 }

@@ -52,7 +52,7 @@ func checkBackups(t *testing.T, binary string) {
 			s.run(later)
 			gateway.Terminate()
 
-			steps := backupSection(t, page, sections[1]).Block(t, "--fence-clients")
+			steps := backupSection(t, page, sections[1]).Block(t, "storage restore")
 			restore := onThisMachine + "backup=backup.tar\n" + steps
 			s.run("mv backup*.tar whole; head -c 3072 whole > backup.tar")
 			require.Error(t, s.shell(restore).Run())
@@ -97,8 +97,8 @@ func checkBackups(t *testing.T, binary string) {
 		s.run(`kafka-gateway storage backup - --storage.dir volume/data > backup.tar 2>&1
 			kafka-gateway storage restore backup.tar --dry-run 2> said; test ! -s said
 			echo Saved. >> backup.tar
-			kafka-gateway storage restore backup.tar --storage.dir clone 2> said; grep 'ignored 7 B' said; grep -e --fence-clients said
-			kafka-gateway storage restore backup.tar --storage.dir fenced --fence-clients 2> said; grep 'revoked ACLs' said
+			kafka-gateway storage restore backup.tar --storage.dir clone --fence-clients=false 2> said; grep 'ignored 7 B' said; grep -e --fence-clients said
+			kafka-gateway storage restore backup.tar --storage.dir fenced 2> said; grep 'revoked ACLs' said
 			kafka-gateway storage restore - --storage.dir none < /dev/null 2>&1 | grep 'input is empty.* add -i'; test ! -e none
 			touch empty.tar; kafka-gateway storage restore empty.tar --dry-run 2>&1 | grep 'empty.tar is empty'
 			mkdir data; tar -xf backup.tar -C data
