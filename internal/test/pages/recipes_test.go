@@ -314,16 +314,16 @@ func checkLeavingIggy(t *testing.T, binary string) {
 	old := newIggySession(t, binary)
 	old.liveIn("orders", "--unset retention.ms")
 	want := old.records("orders")
-	page := taskSection(t, "move-data", "Change the backend or Iggy's version")
-	ages := old.must(replace(t, page.Block(t, "awk"), "old:9092", old.addr))
-	require.Regexp(t, `(?m)^orders (30|29\.99)`, ages)
-	old.must(replace(t, page.Block(t, "topics alter"), "old:9092", old.addr))
 
 	target, migration := newSession(t, binary), taskPage(t, "migrate-from-kafka")
 	sides := strings.NewReplacer("kafka:9092", old.addr, "gateway:9092", target.addr, " --follow", "")
-	for _, step := range []string{"migrate run", "migrate finish"} {
-		target.must(sides.Replace(migration.Block(t, step)))
-	}
+	target.must(sides.Replace(migration.Block(t, "migrate run")))
+	finish := sides.Replace(migration.Block(t, "migrate finish"))
+	_, err := target.try(finish)
+	require.ErrorContains(t, err, "a group has yet to read; raise it on the source")
+
+	old.must("kafka-gateway topics alter orders --set retention.ms=-1")
+	target.must(finish)
 	target.awaitRetention()
 	require.Equal(t, want, target.records("orders"))
 	require.Equal(t, old.unread("billing", "orders"), target.unread("billing", "orders"))
