@@ -25,7 +25,9 @@ func migratePromote(o *migrateOptions) *cobra.Command {
 			"only --to, and can be repeated but not undone. While the source works, use\n" +
 			"\"migrate finish\". A gateway with replica.source follows nothing afterwards, even after\n" +
 			"a restart, unless it is a --drill, or the selection leaves a mirror of a topic that the\n" +
-			"source still has.",
+			"source still has.\n\n" +
+			"If the source has gained a DENY of WRITE that the target lacks, promote refuses. Create\n" +
+			"that ACL on the target, or promote without it with --accept acls.",
 		Example: "  kafka-gateway migrate promote --to replica:9092\n" +
 			"  kafka-gateway migrate promote --to replica:9092 --topics drill --drill",
 		RunE: func(c *cobra.Command, _ []string) error {

@@ -1,7 +1,6 @@
 package cutover
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -100,8 +99,11 @@ func Promote(ctx context.Context, p *pair.Pair, drill bool) (*Promotion, error) 
 		return nil, errors.New("no topic of the migration is selected")
 	}
 	undecided, err := observer.StoredUndecidedACLs(ctx, p.RunsScope())
-	if err = cmp.Or(err, assess.CheckDecided(undecided, p.Options)); err != nil {
+	if err != nil {
 		return nil, err
+	}
+	if err := assess.CheckDecided(undecided, p.Options); err != nil {
+		return nil, fmt.Errorf("nothing is promoted; to fail over at once, repeat this command with --accept acls: %w", err)
 	}
 	previous, claim := p.State().Claim, p.State().Claim
 	claim.Host, _ = os.Hostname()

@@ -94,6 +94,19 @@ func TestReplicaHoldsBackANewDenialUntilItIsDecided(t *testing.T) {
 	p.mustPromote()
 }
 
+func TestPromoteNamesTheWayPastAHeldBackDenial(t *testing.T) {
+	p := mirrored(t, gatewaytest.ACLs())
+	denyWrite(t, p.source, "shop")
+	require.Contains(t, text(p.run().Findings), "finish and promote refuse unless")
+	_, err := p.promote()
+	require.ErrorContains(t, err, "nothing is promoted; to fail over at once, repeat this command with --accept acls")
+	p.options.AcceptedKinds = []string{"acls"}
+	p.mustPromote()
+	require.Empty(t, writeDenials(t, p.target))
+	p.options.AcceptedKinds = nil
+	p.mustPromote() // the decision is stored
+}
+
 func TestHiddenTopicsNeedASelection(t *testing.T) {
 	p := orders(t, gatewaytest.Config(func(c *app.Config) { c.Authorization.Authorizer, c.Authorization.AllowIfNoACL = "acls", true }))
 	p.source.Create(t, "salaries", 1)

@@ -13,7 +13,7 @@ import (
 // This file has the problems of access that make a command refuse as a whole, before it changes anything.
 
 const heldBackFormat = "the source has gained %v, which is not copied, because it may only be meant to stop the source's producers; " +
-	"create it on the target, or leave it out with --accept acls at the switch"
+	"finish and promote refuse unless you create it on the target, or leave it out with --accept acls"
 
 // ErrHiddenTopics says that a migration of all topics may miss some.
 var ErrHiddenTopics = errors.New("the source may hide topics, because its user lacks DESCRIBE on some; " +
