@@ -49,7 +49,11 @@ func (l *retainingLedger) EachGroup(ctx context.Context, each func(group string,
 	if err != nil {
 		return err
 	}
+	if err := l.dropOutdatedGroups(ctx); err != nil {
+		return err
+	}
 	_ = l.storeHandover(ctx, h) // groups also load from a store that cannot write; ExpireOffsets tries again
+	_ = l.markSaved(ctx)
 	return l.Ledger.EachGroup(ctx, each)
 }
 
