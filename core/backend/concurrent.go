@@ -13,9 +13,10 @@ type Concurrency struct {
 	// then call [Waiting] before they wait.
 	Reads int
 	// SharedSyncs says that overlapping appends wait for the same sync, whatever their partitions.
-	// A connection may then have many more small Produce requests in progress. Its OffsetCommit
-	// requests overlap too, if Offsets.CommitOffsets calls [Queued].
+	// A connection may then have many more small Produce requests in progress.
 	SharedSyncs bool
+	// Commits allows OffsetCommit requests to overlap, if Offsets.CommitOffsets calls [Queued].
+	Commits bool
 }
 
 // Concurrent is the optional capability to serve concurrent calls for one connection.
@@ -55,7 +56,7 @@ func WithQueued(ctx context.Context, queued func()) context.Context {
 // Append calls Queued at most once, from the goroutine on which Append was called. It does
 // not call Queued if it has nothing to wait for. Queued does not block.
 //
-// With [Concurrency.SharedSyncs], Offsets.CommitOffsets may call it in the same way, once no later
+// With [Concurrency.Commits], Offsets.CommitOffsets may call it in the same way, once no later
 // commit can overtake its own.
 func Queued(ctx context.Context) {
 	if queued, ok := ctx.Value(queuedKey{}).(func()); ok {

@@ -57,7 +57,7 @@ func New(groups coordinator.CommitChecker, store Store, limits settings.Offsets)
 	build := func(more ...handler.Option) handler.Handler {
 		return handler.For(2, 10, handler.CloseConnection, committer{groups, store, limits}.commit, append(spec, more...)...)
 	}
-	if logs, ok := store.(backend.Logs); ok && backend.ConcurrencyOf(logs).SharedSyncs {
+	if logs, ok := store.(backend.Logs); ok && backend.ConcurrencyOf(logs).Commits {
 		return overlapping(build)
 	}
 	return build()

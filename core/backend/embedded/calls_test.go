@@ -162,7 +162,7 @@ func TestCallsOfProducersDoNotReachAMirror(t *testing.T) {
 
 func TestCallsOverlapOnlyWithoutAWrapper(t *testing.T) {
 	inBothModes(t, func(t *testing.T, v *volumeBox) {
-		require.Equal(t, backend.Concurrency{Appends: true, SharedSyncs: v.cfg.Sync}, v.store.Concurrency(v.store))
+		require.Equal(t, backend.Concurrency{Appends: true, SharedSyncs: v.cfg.Sync, Commits: v.cfg.Sync}, v.store.Concurrency(v.store))
 		require.Zero(t, v.store.Concurrency(struct{ *embedded.Store }{v.store}))
 	})
 }

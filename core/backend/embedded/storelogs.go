@@ -65,7 +65,8 @@ func (s *Store) Append(ctx context.Context, batches []backend.Append) []backend.
 // off.
 func (s *Store) Concurrency(self backend.Logs) backend.Concurrency {
 	own, _ := self.(*Store)
-	return backend.Concurrency{Appends: own == s, SharedSyncs: own == s && s.cfg.Sync}
+	syncs := own == s && s.cfg.Sync
+	return backend.Concurrency{Appends: own == s, SharedSyncs: syncs, Commits: syncs}
 }
 
 // appendAll calls write for each of n batches, and then waits for all the syncs that they need, which run

@@ -129,7 +129,7 @@ func (s *Store) Concurrency(self backend.Logs) backend.Concurrency {
 	if !s.isUnwrapped(self) {
 		return backend.Concurrency{}
 	}
-	return backend.Concurrency{Appends: true, Reads: concurrentReads}
+	return backend.Concurrency{Appends: true, Reads: concurrentReads, Commits: true}
 }
 
 // isUnwrapped reports whether self is the store itself, and not a type that embeds it.

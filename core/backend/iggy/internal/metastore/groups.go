@@ -68,7 +68,8 @@ func (g *Groups) CommitOffsets(ctx context.Context, group string, commits []back
 		return err
 	}
 	defer g.readers.Committed(group, commits)
-	return g.store.CommitInTime(ctx, changes...)
+	inOrder := journal.WithQueued(ctx, func() { backend.Queued(ctx) }) // the connection's next commits can share this write
+	return g.store.CommitInTime(inOrder, changes...)
 }
 
 // AdmitOffsets implements backend.OffsetLimit.
@@ -94,13 +95,11 @@ func (g *Groups) offsetChanges(ctx context.Context, group string, commits []back
 			continue
 		}
 		key := offsetKey(group, c.Partition)
-		before, known := g.store.Get(key)
-		if c.Offset < 0 { // a negative offset deletes the committed one
-			if known {
-				changes = append(changes, journal.Change{Key: key})
-			}
+		if c.Offset < 0 { // a negative offset deletes the committed one, which may still be in the journal's queue
+			changes = append(changes, journal.Change{Key: key})
 			continue
 		}
+		before, _ := g.store.Get(key)
 		value := offsetvalue.Encode(c.CommittedOffset)
 		if full && len(value) > len(before) {
 			err := fmt.Errorf("%w: the gateway's metadata in Iggy has reached %d bytes, so it accepts no offsets for new groups or partitions "+
