@@ -87,11 +87,12 @@ func TestOnlyAuthorizedClientsSeeWhichACLsDiffer(t *testing.T) {
 		s.awaitStatus(s.replica, "the difference", func(status replicastatus.Status) bool {
 			return status.Healthy() && slices.ContainsFunc(status.Problems, func(p replicastatus.Problem) bool { return p.Subject == "ACLs" })
 		})
-		for _, path := range []string{"/replicaz", "/console/replica"} {
-			_, page := s.get(s.replica, path)
-			require.Contains(t, page, "ACLs")
-			require.NotContains(t, page, "mallory")
-		}
+		_, page := s.get(s.replica, "/replicaz")
+		require.Contains(t, page, "ACLs")
+		require.NotContains(t, page, "mallory")
+		_, page = s.get(s.replica, "/console/replica")
+		require.Contains(t, page, "this page needs a login")
+		require.NotContains(t, page, "mallory")
 		client := s.Client(kgo.SeedBrokers(s.replica.Address()))
 		defer client.Close()
 		status, err := replicastatus.Ask(t.Context(), client)

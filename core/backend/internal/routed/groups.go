@@ -97,6 +97,16 @@ func (b *Backend) NewProducerID(ctx context.Context) (int64, error) {
 
 // CommitOffsets implements backend.Offsets.
 func (b *Backend) CommitOffsets(ctx context.Context, group string, commits []backend.Commit) error {
+	// Once the local store has queued the commit, the connection's next one may begin, and a retry could overwrite it.
+	queued := false
+	local := backend.WithQueued(ctx, func() {
+		queued = true
+		backend.Queued(ctx)
+	})
+	if err := b.Store.CommitOffsets(local, group, commits); queued || !scaleout.Refused(err) {
+		return err
+	}
+	ctx = backend.WithQueued(ctx, func() {})
 	// A context's values are not sent. OffsetLimitFor reveals whether ctx comes from backend.WithAdmittedOffsets.
 	_, err := commitOffsets.onController(ctx, b, groupCommits{group, commits, backend.OffsetLimitFor(ctx, 1) > 1})
 	return err
