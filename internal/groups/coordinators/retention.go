@@ -52,9 +52,13 @@ func (l *retainingLedger) EachGroup(ctx context.Context, each func(group string,
 	if err := l.dropOutdatedGroups(ctx); err != nil {
 		return err
 	}
-	_ = l.storeHandover(ctx, h) // groups also load from a store that cannot write; ExpireOffsets tries again
+	if err := l.Ledger.EachGroup(ctx, each); err != nil {
+		return err
+	}
+	// Groups also load from a store that cannot write. ExpireOffsets tries again to store the time.
+	_ = l.storeHandover(ctx, h)
 	_ = l.markSaved(ctx)
-	return l.Ledger.EachGroup(ctx, each)
+	return nil
 }
 
 func (l *retainingLedger) ExpireOffsets(ctx context.Context, group string, before time.Time, keep func(topic string) bool) (int, error) {

@@ -154,6 +154,7 @@ func (o *tour) migration() {
 	c.createTopic("orders", 1, nil)
 	c.produce("orders", 0, recordtest.Values("one", "two"))
 	c.commit("billing", kadm.Offset{Topic: "orders", At: 1, LeaderEpoch: -1})
+	o.run(o.program, "quotas alter", "--default", "client-id", "--add", "producer_byte_rate=1GiB", "--bootstrap", target) // a finding of the run
 	for _, command := range []string{"migrate plan", "migrate run", "migrate status", "migrate verify", "migrate finish"} {
 		args := []string{"--from", source, "--to", target, "--json"}
 		if command == "migrate plan" || command == "migrate run" {
