@@ -42,7 +42,7 @@ func TestSendIsFlushedOnIggy08(t *testing.T) {
 	server := iggytest.StandIn(t, iggytest.At(iggytest.V08))
 	b := newBox(t, server)
 	p := b.create("orders")
-	flushes := server.Inject(standintest.Fault{Code: wiretest.FlushMessages, Kind: standintest.SilentBefore})
+	flushes := server.Inject(standintest.Fault{Code: wiretest.FlushMessages, Topic: "orders", Kind: standintest.SilentBefore})
 	defer flushes.Release()
 	appended := make(chan backend.Appended, 1)
 	go func() { appended <- b.append(p, "a") }()
@@ -87,4 +87,16 @@ func TestProducerBeforeTheTailSurvivesARestart(t *testing.T) {
 	}
 	b.reopen()
 	require.Equal(t, first, b.produce(p, payment))
+}
+
+func TestSendWhoseFlushIsLostIsFlushedBeforeItsAcknowledgment(t *testing.T) {
+	t.Parallel()
+	server := iggytest.StandIn(t, iggytest.At(iggytest.V08))
+	b := newBox(t, server)
+	p := b.create("orders")
+	require.NoError(t, b.append(p, "a").Err)
+	server.Inject(standintest.Fault{Code: wiretest.FlushMessages, Topic: "orders", Kind: standintest.CutBefore})
+	repeated := server.Inject(standintest.Fault{Code: wiretest.FlushMessages, Topic: "orders", Kind: standintest.Drip})
+	require.NoError(t, b.append(p, "b").Err)
+	require.Equal(t, 1, repeated.Hits())
 }
