@@ -103,7 +103,7 @@ func (c *Host) lockOrCreateGroup(id string) (*entry, limit) {
 // up the memory budget. Its last eighth is therefore kept for the existing groups, which shrink when
 // their members stop, and must be able to grow again when those return.
 func (c *Host) limitOnNewGroups() limit {
-	groups, bytes := c.limitedUse()
+	groups, bytes := c.totals.limited(len(c.groups))
 	switch {
 	case groups >= c.cfg.MaxGroups:
 		return tooManyGroups

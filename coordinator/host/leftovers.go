@@ -31,10 +31,9 @@ func (l *leftovers) remove(part *leftover) {
 	*part = leftover{}
 }
 
-// limitedUse returns the number of groups and the bytes that count towards the limits. The caller holds c.mu.
-func (c *Host) limitedUse() (groups int, bytes int64) {
-	left := &c.totals.leftovers
-	return len(c.groups) - int(left.groups.Load()), c.totals.bytes.Load() - left.bytes.Load()
+// limited returns the number of groups and the bytes that count towards the limits, given the number of all groups.
+func (t *totals) limited(all int) (groups int, bytes int64) {
+	return all - int(t.leftovers.groups.Load()), t.bytes.Load() - t.leftovers.bytes.Load()
 }
 
 // HalfFull reports whether half of groups.max_groups or of groups.memory_budget is used. Leftover groups count, so

@@ -199,7 +199,7 @@ func (c *Host) abandoned() map[string]group.Mark {
 // before a limit refuses a request.
 func (c *Host) Fullness() fullness.Ratios {
 	c.mu.RLock()
-	groups, bytes := c.limitedUse()
+	groups, bytes := c.totals.limited(len(c.groups))
 	c.mu.RUnlock()
 	if c.persister == nil {
 		for _, stats := range c.abandoned() {

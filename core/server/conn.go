@@ -413,16 +413,6 @@ func (c *conn) await() error {
 	}
 }
 
-// idleLimit returns the age at which the connection is closed if it stays idle.
-func (c *conn) idleLimit() time.Duration {
-	return time.Duration(max(c.idleSince.Load(), c.busyUntil.Load())) + c.s.cfg.IdleTimeout
-}
-
-// ExpectSilence implements requests.IdleTimer. The requests that call it never overlap.
-func (c *conn) ExpectSilence(d time.Duration) {
-	c.busyUntil.Store(max(c.busyUntil.Load(), int64(c.age()+d)))
-}
-
 // readWithin sets the read deadline for a request of size bytes, whose first byte
 // arrived at began. Until a client has authenticated, the deadline of await stays.
 func (c *conn) readWithin(began time.Time, size int) {
