@@ -23,7 +23,7 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 // changes are made to one topic, in this order.
 var changes = []string{"create", "alter", "grow", "delete"}
 
-// allocated returns the median number of bytes that the gateways and the fake Iggy allocate for each change.
+// allocated returns the least number of bytes that the gateways and the fake Iggy allocate for each change.
 func allocated(t *testing.T, topics, partitions int) map[string]uint64 {
 	samples := map[string][]uint64{}
 	sim.Run(t, func(t *testing.T) {
@@ -43,7 +43,7 @@ func allocated(t *testing.T, topics, partitions int) map[string]uint64 {
 			runtime.ReadMemStats(&after)
 			samples[name] = append(samples[name], after.TotalAlloc-before.TotalAlloc)
 		}
-		for range 7 { // the median leaves periodic work out
+		for range 7 { // periodic work can fall into every second sample, so only the minimum leaves it out
 			var topic backend.Topic
 			measure("create", func() (err error) {
 				topic, err = b.CreateTopic(ctx, backend.NewTopic{Name: "changing", Partitions: 3})
@@ -58,12 +58,11 @@ func allocated(t *testing.T, topics, partitions int) map[string]uint64 {
 			measure("delete", func() error { return b.DeleteTopic(ctx, topic.ID) })
 		}
 	})
-	medians := map[string]uint64{}
+	least := map[string]uint64{}
 	for name, all := range samples {
-		slices.Sort(all)
-		medians[name] = all[len(all)/2]
+		least[name] = slices.Min(all)
 	}
-	return medians
+	return least
 }
 
 // Deeper trees cost about 100 bytes for each of 1,000 partitions. Work on each of them costs about 500.

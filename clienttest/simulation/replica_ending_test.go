@@ -111,7 +111,11 @@ func (s *replicaScene) finish() {
 	s.quiet = true
 	s.wait(time.Second + s.upTo(5*time.Second))
 	s.ending = true
-	p := s.migrate("finish", "--timeout", "20s", fmt.Sprint("--wait=", s.random.IntN(2) == 0))
+	flags := []string{"--timeout", "20s", fmt.Sprint("--wait=", s.random.IntN(2) == 0)}
+	if !s.inside { // only a replica inside the gateway removes the ACLs that the source has revoked
+		flags = append(flags, "--accept", "acls")
+	}
+	p := s.migrate("finish", flags...)
 	if faults%2 == 1 {
 		time.Sleep(s.upTo(2 * time.Second))
 		s.strike(s.upTo(10 * time.Second))
