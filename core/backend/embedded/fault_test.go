@@ -85,6 +85,7 @@ type faultTopic struct {
 	retry      *recordtest.Batch // the idempotent producer's unacknowledged batch
 	commit     int64             // the committed offset is at least this
 	safeCommit int64             // the same bound after a power failure
+	lowered    bool              // an unsynced power failure may have lowered the commit to the log's end
 	epoch      int32             // the leader epoch at the last verification
 }
 
@@ -167,6 +168,7 @@ func (w *faultWorld) losePower() {
 	for _, t := range w.topics {
 		maps.DeleteFunc(t.records, func(_ int64, r faultRecord) bool { return !r.safe })
 		t.commit = t.safeCommit
+		t.lowered = !w.sync
 		if !w.sync { // the producer's sequence numbers may have a gap now
 			t.producer = t.producer + 1
 			t.sequence = 0
@@ -315,6 +317,13 @@ func (w *faultWorld) verify() {
 			continue
 		}
 		require.NoError(w, err, t.name)
+		if t.lowered {
+			bounds, err := w.store.Bounds(w.Context(), t.id)
+			require.NoError(w, err)
+			t.commit = min(t.commit, bounds.End)
+			t.safeCommit = min(t.safeCommit, bounds.End)
+			t.lowered = false
+		}
 		require.GreaterOrEqual(w, commits[t.id].Offset, t.commit, t.name)
 		epoch := w.store.LeaderEpoch(t.id.Topic)
 		require.Greater(w, epoch, t.epoch, t.name)
