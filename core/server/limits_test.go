@@ -73,7 +73,7 @@ func TestSilentConnectionsDoNotLockOutTheirAddress(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		r := pipes(t, func(c *Config) { c.MaxConnectionsPerAddress = 2 }, dispatchtest.Heartbeat(nil))
-		stranger := r.pipeFrom("10.0.0.8")
+		otherAddress := r.pipeFrom("10.0.0.8")
 		active, silent := r.pipeFrom("10.0.0.7"), r.pipeFrom("10.0.0.7")
 		active.ask(quick(0), 4)
 		r.pipeFrom("10.0.0.7").expectClosed()
@@ -83,7 +83,7 @@ func TestSilentConnectionsDoNotLockOutTheirAddress(t *testing.T) {
 		silent.expectClosed()
 		r.pipeFrom("10.0.0.7").expectClosed()
 		active.ask(quick(0), 4)
-		stranger.ask(quick(0), 4)
+		otherAddress.ask(quick(0), 4)
 	})
 }
 

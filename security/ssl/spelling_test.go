@@ -38,7 +38,7 @@ func FuzzCheckPrincipal(f *testing.F) {
 		_ = CheckPrincipal("User:" + value) // must not panic
 		subject, err := asn1.Marshal(pkix.Name{CommonName: value, Organization: []string{"shop"}}.ToRDNSequence())
 		if err != nil {
-			t.Skip()
+			t.Skip("no certificate can have this value")
 		}
 		name, err := distinguishedName(subject)
 		require.NoError(t, err)

@@ -27,7 +27,7 @@ func (g running) opened(t *testing.T, path string) string {
 	return hidden.Encode() + "&"
 }
 
-// seedAgain deletes the topics, and creates "orders" and "billing" anew.
+// seedAgain deletes the topics, and creates "orders" and "billing" again.
 func (g running) seedAgain(t *testing.T) {
 	_, err := g.admin.DeleteTopics(t.Context(), "orders", "new")
 	require.NoError(t, err)

@@ -123,7 +123,7 @@ func TestALateAcceptIsHonoured(t *testing.T) {
 	require.Zero(t, q.take("slow"))
 	q.wait(time.Minute)
 	require.Zero(t, q.take("b"))
-	require.ErrorIs(t, q.ack("stranger", 0, Accept), ErrNotOwner)
+	require.ErrorIs(t, q.ack("another member", 0, Accept), ErrNotOwner)
 	require.NoError(t, q.ack("slow", 0, Accept))
 	require.NoError(t, q.ack("b", 0, Release))
 	require.Equal(t, "start 1", q.String())
