@@ -32,7 +32,7 @@ func requires(api kmsg.Key, op kmsg.ACLOperation, resource func(name string) sec
 	}
 }
 
-func cluster(string) security.Resource { return security.Cluster }
+func wholeCluster(string) security.Resource { return security.Cluster }
 
 // mayDescribeCluster reports whether the user may see sizes, storage and figures of the whole gateway.
 func mayDescribeCluster(ctx context.Context) bool { return viewer.May(ctx, describe, security.Cluster) }

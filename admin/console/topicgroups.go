@@ -7,8 +7,8 @@ import (
 	"github.com/iggykafka/gateway/admin/internal/viewer"
 	"github.com/iggykafka/gateway/coordinator"
 	"github.com/iggykafka/gateway/core/backend"
+	"github.com/iggykafka/gateway/core/lists"
 	"github.com/iggykafka/gateway/internal/groups/lag"
-	"github.com/iggykafka/gateway/internal/util/lists"
 )
 
 // topicGroups are the groups on the page of a topic, with their lag in the whole topic.

@@ -10,7 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/iggykafka/gateway/internal/groups/groupview"
+	"github.com/iggykafka/gateway/core/groupapi"
 )
 
 // supportsAPI reports whether the cluster supports an API. It returns true if ApiVersions fails.
@@ -58,12 +58,12 @@ func (g *groupDetails) markAwaited(ctx context.Context, admin adminClient) {
 	}
 	req := kmsg.NewPtrConsumerGroupDescribeRequest()
 	req.Groups = []string{g.Group}
-	groupview.AskForAwaited(req)
+	groupapi.AskForAwaited(req)
 	resp, err := req.RequestWith(ctx, admin.kgoClient.Broker(int(found.NodeID))) // the client's own routing drops tagged fields
 	if err != nil || len(resp.Groups) != 1 {
 		return
 	}
-	members := groupview.AwaitedIn(&resp.Groups[0])
+	members := groupapi.AwaitedIn(&resp.Groups[0])
 	for i, m := range g.Members {
 		if left, ok := members[m.Member]; ok {
 			g.Members[i].Awaited = new(left.Milliseconds())

@@ -12,7 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/iggykafka/gateway/internal/groups/groupview"
+	"github.com/iggykafka/gateway/core/groupapi"
 )
 
 // findShareGroup returns a share group (KIP-932), or nil for any other group.
@@ -91,7 +91,7 @@ func shareOffsets(ctx context.Context, admin adminClient, group string) (map[str
 			offsets[t.Topic] = map[int32]shareOffset{}
 			for _, p := range t.Partitions {
 				o := kadm.ShareOffset{Topic: t.Topic, Partition: p.Partition, StartOffset: p.StartOffset, Lag: p.Lag, Err: kerr.ErrorForCode(p.ErrorCode)}
-				offsets[t.Topic][p.Partition] = shareOffset{o, groupview.KeptIn(&p)}
+				offsets[t.Topic][p.Partition] = shareOffset{o, groupapi.KeptIn(&p)}
 			}
 		}
 	}

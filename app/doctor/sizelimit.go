@@ -10,10 +10,10 @@ import (
 	"github.com/dustin/go-humanize"
 	"github.com/twmb/franz-go/pkg/kadm"
 
+	"github.com/iggykafka/gateway/core/lists"
 	"github.com/iggykafka/gateway/core/topicconfig"
 	"github.com/iggykafka/gateway/core/topicname"
 	"github.com/iggykafka/gateway/internal/storage/sizelimit"
-	"github.com/iggykafka/gateway/internal/util/lists"
 )
 
 const sizeLimitCheck = "size limit"

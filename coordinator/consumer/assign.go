@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/iggykafka/gateway/coordinator/assignor"
-	"github.com/iggykafka/gateway/internal/util/lists"
+	"github.com/iggykafka/gateway/core/lists"
 )
 
 // This file computes the target assignment (KIP-848). Each partition has a slot, which records its

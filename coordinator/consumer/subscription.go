@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"github.com/iggykafka/gateway/coordinator/internal/codec"
-	"github.com/iggykafka/gateway/internal/util/lists"
+	"github.com/iggykafka/gateway/core/lists"
 )
 
 // subscription is a set of topic names and an optional regular expression. All members with an

@@ -9,8 +9,8 @@ import (
 	"github.com/iggykafka/gateway/coordinator"
 	"github.com/iggykafka/gateway/coordinator/consumer"
 	"github.com/iggykafka/gateway/coordinator/group"
+	"github.com/iggykafka/gateway/core/lists"
 	"github.com/iggykafka/gateway/internal/health/fullness"
-	"github.com/iggykafka/gateway/internal/util/lists"
 )
 
 // This file has the host's queries about groups. An "entry" is one group in the host, with its state

@@ -25,3 +25,10 @@ type In struct {
 	Handlers     []Handler `group:"gateway.handlers"`
 	Replacements []Handler `group:"gateway.replacements"`
 }
+
+// Optional is a parameter of an fx constructor, for a dependency that may be missing. Value is zero if no module
+// provides a T.
+type Optional[T any] struct {
+	fx.In
+	Value T `optional:"true"`
+}

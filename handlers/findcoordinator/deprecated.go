@@ -4,7 +4,7 @@ import (
 	"github.com/iggykafka/gateway/coordinator/transaction"
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/core/settings"
-	"github.com/iggykafka/gateway/internal/transactions/txnapi"
+	"github.com/iggykafka/gateway/core/txnapi"
 )
 
 // New returns the handler for a cluster that consists of a single gateway. It looks for a

@@ -3,7 +3,7 @@ package listtransactions
 import (
 	"github.com/iggykafka/gateway/coordinator/transaction"
 	"github.com/iggykafka/gateway/core/handler"
-	"github.com/iggykafka/gateway/internal/transactions/txnapi"
+	"github.com/iggykafka/gateway/core/txnapi"
 )
 
 // New returns a handler that finds the transaction coordinator in each request's context.

@@ -4,7 +4,7 @@ import (
 	"github.com/iggykafka/gateway/coordinator"
 	"github.com/iggykafka/gateway/coordinator/transaction"
 	"github.com/iggykafka/gateway/core/handler"
-	"github.com/iggykafka/gateway/internal/transactions/txnapi"
+	"github.com/iggykafka/gateway/core/txnapi"
 )
 
 // Coordinators are the coordinators that the handler consults before it reads offsets. If one is

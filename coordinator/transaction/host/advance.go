@@ -7,7 +7,7 @@ import (
 
 	"github.com/iggykafka/gateway/coordinator/transaction"
 	"github.com/iggykafka/gateway/coordinator/transaction/internal/state"
-	"github.com/iggykafka/gateway/internal/util/lists"
+	"github.com/iggykafka/gateway/core/lists"
 )
 
 // This file saves the state changes of a transactional ID, and carries out commits and aborts. A

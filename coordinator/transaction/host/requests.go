@@ -12,9 +12,9 @@ import (
 
 	"github.com/iggykafka/gateway/coordinator/transaction"
 	"github.com/iggykafka/gateway/coordinator/transaction/internal/state"
+	"github.com/iggykafka/gateway/core/lists"
 	"github.com/iggykafka/gateway/internal/health/cause"
 	"github.com/iggykafka/gateway/internal/transactions/producerid"
-	"github.com/iggykafka/gateway/internal/util/lists"
 )
 
 // This file serves the transaction requests. Each transactional ID has an entry with a lock and an

@@ -7,7 +7,7 @@ import (
 
 	"github.com/iggykafka/gateway/coordinator/transaction"
 	"github.com/iggykafka/gateway/coordinator/transaction/internal/state"
-	"github.com/iggykafka/gateway/internal/util/lists"
+	"github.com/iggykafka/gateway/core/lists"
 )
 
 // This file protects exactly-once processing when the gateway restarts and loses its groups, as it

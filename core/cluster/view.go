@@ -1,6 +1,4 @@
-// Package topology tells handlers which brokers there are and which of them leads a
-// partition. Without [backend.Gateways], the gateway is the only broker and leads everything.
-package topology
+package cluster
 
 import (
 	"slices"
@@ -11,6 +9,9 @@ import (
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/core/settings"
 )
+
+// This file tells handlers which brokers there are and which of them leads a partition. Without
+// [backend.Gateways], the gateway is the only broker and leads everything.
 
 // GatewaysOf returns the capability of b, or nil. b may be any value that [backend.As] accepts.
 func GatewaysOf(b any) backend.Gateways {
@@ -57,8 +58,8 @@ func (b Broker) NullableRack() *string {
 	return new(b.Rack)
 }
 
-// Cluster is a snapshot of the cluster for the clients of one listener.
-type Cluster struct {
+// View is a snapshot of the cluster for the clients of one listener.
+type View struct {
 	// Brokers are the gateways that have the listener, sorted by ID. It is never empty.
 	Brokers []Broker
 	// Controller may be backend.NoGateway, or a gateway that lacks the listener.
@@ -68,8 +69,8 @@ type Cluster struct {
 }
 
 // Snapshot returns the cluster as the gateway self shows it on a listener. gateways may be nil.
-func Snapshot(gateways backend.Gateways, self *settings.Node, at handler.Listener) Cluster {
-	c := Cluster{Controller: self.ID}
+func Snapshot(gateways backend.Gateways, self *settings.Node, at handler.Listener) View {
+	c := View{Controller: self.ID}
 	if gateways != nil {
 		c.membership = gateways.Membership()
 		c.Controller = c.membership.Controller
@@ -94,7 +95,7 @@ func brokerOf(g backend.Gateway, listener string) (Broker, bool) {
 
 // Absent returns the registered gateways that are not brokers at the moment. One that lacked the
 // listener has no address.
-func (c Cluster) Absent(listener string) (absent []Broker) {
+func (c View) Absent(listener string) (absent []Broker) {
 	for _, g := range c.membership.Absent {
 		if _, listed := c.Broker(g.ID); !listed {
 			b, _ := brokerOf(g, listener)
@@ -105,7 +106,7 @@ func (c Cluster) Absent(listener string) (absent []Broker) {
 }
 
 // Broker returns the gateway with a node ID, if the clients can reach it.
-func (c Cluster) Broker(id int32) (Broker, bool) {
+func (c View) Broker(id int32) (Broker, bool) {
 	i := slices.IndexFunc(c.Brokers, func(b Broker) bool { return b.ID == id })
 	if i < 0 {
 		return Broker{}, false
@@ -116,7 +117,7 @@ func (c Cluster) Broker(id int32) (Broker, bool) {
 // AdminTarget returns the controller ID for Metadata and DescribeCluster. Clients send admin
 // requests there. Every gateway forwards them, so any broker can stand in for a controller
 // that lacks the listener.
-func (c Cluster) AdminTarget() int32 {
+func (c View) AdminTarget() int32 {
 	if _, reachable := c.Broker(c.Controller); reachable || c.Controller == backend.NoGateway {
 		return c.Controller
 	}
@@ -134,7 +135,7 @@ type Placement struct {
 
 // Place describes a partition. The backend replicates it, so its leader stands for all of
 // its copies, and without a leader it has no replicas.
-func (c Cluster) Place(leader backend.Leader, copies int) Placement {
+func (c View) Place(leader backend.Leader, copies int) Placement {
 	p := Placement{Leader: backend.NoGateway, Epoch: leader.Epoch, Replicas: []int32{}, Offline: []int32{}}
 	if _, reachable := c.Broker(leader.ID); reachable {
 		p.Leader = leader.ID

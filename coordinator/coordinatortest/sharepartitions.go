@@ -1,5 +1,4 @@
-// Package groupviewtest has a fake of the state of share partitions.
-package groupviewtest
+package coordinatortest
 
 import (
 	"context"
@@ -9,24 +8,24 @@ import (
 	"github.com/iggykafka/gateway/coordinator"
 )
 
-// Partitions implements [coordinator.SharePartitions] for one goroutine.
-type Partitions struct {
+// SharePartitions implements [coordinator.SharePartitions] for one goroutine.
+type SharePartitions struct {
 	State map[string][]coordinator.ShareOffset // by group
 	Err   error                                // fails every call
 }
 
 // Groups implements [coordinator.SharePartitions].
-func (p *Partitions) Groups(context.Context) ([]string, error) {
+func (p *SharePartitions) Groups(context.Context) ([]string, error) {
 	return slices.Sorted(maps.Keys(p.State)), p.Err
 }
 
 // Offsets implements [coordinator.SharePartitions].
-func (p *Partitions) Offsets(_ context.Context, group string) ([]coordinator.ShareOffset, error) {
+func (p *SharePartitions) Offsets(_ context.Context, group string) ([]coordinator.ShareOffset, error) {
 	return p.State[group], p.Err
 }
 
 // Delete implements [coordinator.SharePartitions].
-func (p *Partitions) Delete(_ context.Context, group string) (existed bool, err error) {
+func (p *SharePartitions) Delete(_ context.Context, group string) (existed bool, err error) {
 	if p.Err != nil {
 		return false, p.Err
 	}

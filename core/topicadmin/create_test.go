@@ -1,16 +1,13 @@
-package topiccreate
+package topicadmin
 
 import (
 	"fmt"
 	"testing"
 
 	"github.com/stretchr/testify/require"
-	"go.uber.org/goleak"
 
 	"github.com/iggykafka/gateway/core/backend"
 )
-
-func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 type stalled struct{ error }
 

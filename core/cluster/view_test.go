@@ -1,35 +1,32 @@
-package topology_test
+package cluster_test
 
 import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kerr"
-	"go.uber.org/goleak"
 
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/backend/backendtest"
+	"github.com/iggykafka/gateway/core/cluster"
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/core/settings"
-	"github.com/iggykafka/gateway/internal/scaleout/topology"
 )
-
-func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 func TestGatewayThatIsNotAnnounced(t *testing.T) {
 	g, at := backendtest.NewGateways(2), handler.Listener{Name: "default", Host: "own", Port: 1}
-	c := topology.Snapshot(g, &settings.Node{ID: 2}, at)
-	require.Equal(t, []topology.Broker{{ID: 2, Host: "own", Port: 1}}, c.Brokers)
+	c := cluster.Snapshot(g, &settings.Node{ID: 2}, at)
+	require.Equal(t, []cluster.Broker{{ID: 2, Host: "own", Port: 1}}, c.Brokers)
 	require.Equal(t, backend.NoGateway, c.AdminTarget())
 
 	g.SetGateways(backendtest.Gateway(1, "default"))
-	require.Equal(t, []topology.Broker{{ID: 1, Host: "gateway-1", Port: 9092}}, topology.Snapshot(g, &settings.Node{ID: 2}, at).Brokers)
+	require.Equal(t, []cluster.Broker{{ID: 1, Host: "gateway-1", Port: 9092}}, cluster.Snapshot(g, &settings.Node{ID: 2}, at).Brokers)
 }
 
 func TestNoHintForALeaderWithoutTheListener(t *testing.T) {
 	g := backendtest.NewGateways(1, backendtest.Gateway(1, "default", "external"), backendtest.Gateway(2, "default"))
 	g.SetDefaultLeader(backend.Leader{ID: 2})
-	hints := topology.LeadersOf(g.Wrap(nil)).Hints("external")
+	hints := cluster.LeadersOf(g.Wrap(nil)).Hints("external")
 	_, ok := hints.For(backend.Partition{}, kerr.NotLeaderForPartition.Code)
 	require.False(t, ok)
 	require.Empty(t, hints.Brokers)
@@ -39,7 +36,7 @@ func TestChecksDoNotAllocate(t *testing.T) {
 	g := backendtest.NewGateways(1, backendtest.Gateway(1, "default"))
 	own, other := backend.Partition{Index: 0}, backend.Partition{Index: 1}
 	g.SetLeader(own, backend.Leader{ID: 1})
-	leaders := topology.LeadersOf(g.Wrap(nil))
+	leaders := cluster.LeadersOf(g.Wrap(nil))
 	var ownErr, otherErr error
 	require.Zero(t, testing.AllocsPerRun(100, func() {
 		ownErr, otherErr = leaders.Check(own), leaders.Check(other)

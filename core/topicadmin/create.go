@@ -1,6 +1,4 @@
-// Package topiccreate validates and creates the topics that a client asks for, with
-// CreateTopics or in the topology of a streams group.
-package topiccreate
+package topicadmin
 
 import (
 	"cmp"
@@ -15,12 +13,13 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/iggykafka/gateway/core/backend"
+	"github.com/iggykafka/gateway/core/cluster"
 	"github.com/iggykafka/gateway/core/settings"
-	"github.com/iggykafka/gateway/core/topicadmin"
 	"github.com/iggykafka/gateway/core/topicconfig"
 	"github.com/iggykafka/gateway/core/topicname"
-	"github.com/iggykafka/gateway/internal/scaleout/topology"
 )
+
+// This file validates and creates the topics that a client asks for, with CreateTopics or as the internal topics of a streams group.
 
 // Creator creates the topics of one request.
 type Creator struct {
@@ -30,20 +29,20 @@ type Creator struct {
 	cfg     settings.Topics
 	// collisions finds names that differ only in dots and underscores. As in Kafka, it looks only at the topics from
 	// before the request, so two topics of one request may collide with each other.
-	collisions topicadmin.Collisions
+	collisions Collisions
 	created    map[string]bool // the [topicname.Key] of each topic that the request has created
 }
 
-// New returns a creator for one request.
-func New(topics backend.Topics, catalog *topicconfig.Catalog, node *settings.Node, cfg settings.Topics) *Creator {
+// NewCreator returns a creator for one request.
+func NewCreator(topics backend.Topics, catalog *topicconfig.Catalog, node *settings.Node, cfg settings.Topics) *Creator {
 	return &Creator{
 		topics: topics, catalog: catalog, node: node, cfg: cfg,
-		collisions: topicadmin.Collisions{Topics: topics}, created: map[string]bool{},
+		collisions: Collisions{Topics: topics}, created: map[string]bool{},
 	}
 }
 
 // Create creates a topic, given the overrides that [Creator.Check] returned for it.
-func (c *Creator) Create(ctx context.Context, t *kmsg.CreateTopicsRequestTopic, overrides map[string]string) (backend.Topic, topicadmin.Fault) {
+func (c *Creator) Create(ctx context.Context, t *kmsg.CreateTopicsRequestTopic, overrides map[string]string) (backend.Topic, Fault) {
 	ctx = backend.WithReplicationFactor(ctx, min(t.ReplicationFactor, c.replicas()))
 	key := topicname.Key(t.Topic)
 	topic, err := c.topics.CreateTopic(ctx, backend.NewTopic{
@@ -51,14 +50,14 @@ func (c *Creator) Create(ctx context.Context, t *kmsg.CreateTopicsRequestTopic, 
 	})
 	switch {
 	case errors.Is(err, backend.ErrTopicCollides): // another request has created that topic since Check
-		current := topicadmin.Collisions{Topics: c.topics}
+		current := Collisions{Topics: c.topics}
 		other, _ := current.Find(ctx, t.Topic) // only for the message
 		return topic, collides(t.Topic, cmp.Or(other, "(unknown)"))
 	case err != nil:
 		return topic, failed(t.Topic, err)
 	}
 	c.created[key] = true
-	leaders := topicadmin.Reassignment{}
+	leaders := Reassignment{}
 	for _, a := range t.ReplicaAssignment {
 		leaders.Add(backend.Partition{Topic: topic.ID, Index: a.Partition}, a.Replicas)
 	}
@@ -88,8 +87,8 @@ func (c *Creator) Partitions(t *kmsg.CreateTopicsRequestTopic) int32 {
 }
 
 // Check returns the config overrides of a topic, or its first error.
-func (c *Creator) Check(ctx context.Context, t *kmsg.CreateTopicsRequestTopic) (map[string]string, topicadmin.Fault) {
-	if fault := topicadmin.Expired(ctx); !fault.OK() {
+func (c *Creator) Check(ctx context.Context, t *kmsg.CreateTopicsRequestTopic) (map[string]string, Fault) {
+	if fault := Expired(ctx); !fault.OK() {
 		return nil, fault
 	}
 	if fault := c.name(ctx, t.Topic); !fault.OK() {
@@ -105,9 +104,9 @@ func (c *Creator) Check(ctx context.Context, t *kmsg.CreateTopicsRequestTopic) (
 	return overrides, c.counts(t)
 }
 
-func (c *Creator) name(ctx context.Context, name string) topicadmin.Fault {
+func (c *Creator) name(ctx context.Context, name string) Fault {
 	if err := topicname.Check(name); err != nil {
-		return topicadmin.Refuse(kerr.InvalidTopicException, "%v", err)
+		return Refuse(kerr.InvalidTopicException, "%v", err)
 	}
 	_, err := c.topics.Topic(ctx, name)
 	switch {
@@ -116,7 +115,7 @@ func (c *Creator) name(ctx context.Context, name string) topicadmin.Fault {
 	case !errors.Is(err, backend.ErrUnknownTopic):
 		return failed(name, err)
 	case topicname.Reserved(name):
-		return topicadmin.Refuse(kerr.InvalidRequest, "Creation of internal topic %s is prohibited.", name)
+		return Refuse(kerr.InvalidRequest, "Creation of internal topic %s is prohibited.", name)
 	}
 	other, err := c.collisions.Find(ctx, name)
 	switch {
@@ -125,16 +124,16 @@ func (c *Creator) name(ctx context.Context, name string) topicadmin.Fault {
 	case other != "":
 		return collides(name, other)
 	}
-	return topicadmin.Fault{}
+	return Fault{}
 }
 
-func collides(name, existing string) topicadmin.Fault {
-	return topicadmin.Refuse(kerr.InvalidTopicException, "Topic '%s' collides with existing topic: %s", name, existing)
+func collides(name, existing string) Fault {
+	return Refuse(kerr.InvalidTopicException, "Topic '%s' collides with existing topic: %s", name, existing)
 }
 
 // configs returns the configs as overrides. Of a config that is given twice the
 // last counts.
-func (c *Creator) configs(t *kmsg.CreateTopicsRequestTopic) (map[string]string, topicadmin.Fault) {
+func (c *Creator) configs(t *kmsg.CreateTopicsRequestTopic) (map[string]string, Fault) {
 	overrides := make(map[string]string, len(t.Configs))
 	var nulls []string
 	for _, config := range t.Configs {
@@ -145,32 +144,32 @@ func (c *Creator) configs(t *kmsg.CreateTopicsRequestTopic) (map[string]string, 
 		overrides[config.Name] = *config.Value
 	}
 	if len(nulls) > 0 {
-		return nil, topicadmin.Refuse(kerr.InvalidConfig, "Null value not supported for topic configs: %s", strings.Join(nulls, ","))
+		return nil, Refuse(kerr.InvalidConfig, "Null value not supported for topic configs: %s", strings.Join(nulls, ","))
 	}
 	if err := c.catalog.ValidateAll(overrides); err != nil {
-		return nil, topicadmin.Refuse(kerr.InvalidConfig, "%v", err)
+		return nil, Refuse(kerr.InvalidConfig, "%v", err)
 	}
 	if _, ok := backend.As[backend.Mirrors](c.topics); !ok && overrides[topicconfig.MirrorSource] != "" {
-		return nil, topicadmin.Refuse(kerr.InvalidConfig, "This storage backend does not support mirror topics (%s).", topicconfig.MirrorSource)
+		return nil, Refuse(kerr.InvalidConfig, "This storage backend does not support mirror topics (%s).", topicconfig.MirrorSource)
 	}
 	if formats, ok := backend.As[backend.TopicFormats](c.topics); ok {
 		_, err := formats.NewTopicFormat(overrides)
-		return overrides, topicadmin.Failed(err)
+		return overrides, Failed(err)
 	}
-	return overrides, topicadmin.Fault{}
+	return overrides, Fault{}
 }
 
 // assignment checks a manual assignment, which also gives the counts.
-func (c *Creator) assignment(t *kmsg.CreateTopicsRequestTopic) topicadmin.Fault {
+func (c *Creator) assignment(t *kmsg.CreateTopicsRequestTopic) Fault {
 	switch {
 	case t.ReplicationFactor != -1:
-		return topicadmin.Refuse(kerr.InvalidRequest, "A manual partition assignment was specified, but replication factor was not set to -1.")
+		return Refuse(kerr.InvalidRequest, "A manual partition assignment was specified, but replication factor was not set to -1.")
 	case t.NumPartitions != -1:
-		return topicadmin.Refuse(kerr.InvalidRequest, "A manual partition assignment was specified, but numPartitions was not set to -1.")
+		return Refuse(kerr.InvalidRequest, "A manual partition assignment was specified, but numPartitions was not set to -1.")
 	}
 	indexes := make([]int32, 0, len(t.ReplicaAssignment))
 	for _, a := range t.ReplicaAssignment {
-		if fault := topicadmin.CheckAssignment(c.topics, c.node.ID, a.Replicas, c.cfg); !fault.OK() {
+		if fault := CheckAssignment(c.topics, c.node.ID, a.Replicas, c.cfg); !fault.OK() {
 			return fault
 		}
 		indexes = append(indexes, a.Partition)
@@ -179,12 +178,12 @@ func (c *Creator) assignment(t *kmsg.CreateTopicsRequestTopic) topicadmin.Fault 
 	for i, index := range indexes {
 		switch {
 		case i > 0 && index == indexes[i-1]:
-			return topicadmin.Refuse(kerr.InvalidReplicaAssignment, "Found multiple manual partition assignments for partition %d", index)
+			return Refuse(kerr.InvalidReplicaAssignment, "Found multiple manual partition assignments for partition %d", index)
 		case int(index) != i:
-			return topicadmin.Refuse(kerr.InvalidReplicaAssignment, "partitions should be a consecutive 0-based integer sequence")
+			return Refuse(kerr.InvalidReplicaAssignment, "partitions should be a consecutive 0-based integer sequence")
 		}
 	}
-	return topicadmin.Fault{}
+	return Fault{}
 }
 
 // ReplicationFactor returns the replication factor to report for a new topic. With validate_only, the backend does not
@@ -207,35 +206,35 @@ func (c *Creator) replicas() int16 {
 }
 
 // counts checks the numbers of partitions and replicas.
-func (c *Creator) counts(t *kmsg.CreateTopicsRequestTopic) topicadmin.Fault {
+func (c *Creator) counts(t *kmsg.CreateTopicsRequestTopic) Fault {
 	switch replicas := c.replicas(); {
 	case t.ReplicationFactor < -1 || t.ReplicationFactor == 0:
-		return topicadmin.Refuse(kerr.InvalidReplicationFactor, "Replication factor must be larger than 0, or -1 to use the default value.")
+		return Refuse(kerr.InvalidReplicationFactor, "Replication factor must be larger than 0, or -1 to use the default value.")
 	case t.NumPartitions < -1 || t.NumPartitions == 0:
-		return topicadmin.Refuse(kerr.InvalidPartitions, "Number of partitions was set to an invalid non-positive value.")
+		return Refuse(kerr.InvalidPartitions, "Number of partitions was set to an invalid non-positive value.")
 	case c.cfg.AcceptAnyReplicationFactor:
 	case t.ReplicationFactor > replicas && replicas > 1:
-		return topicadmin.Refuse(kerr.InvalidReplicationFactor,
+		return Refuse(kerr.InvalidReplicationFactor,
 			"Unable to replicate the partition %d time(s): The target replication factor of %[1]d cannot be reached because the storage cluster has only %d nodes. %s",
-			t.ReplicationFactor, replicas, topicadmin.ReplicationHint)
-	case t.ReplicationFactor > replicas && topology.GatewaysOf(c.topics) != nil:
-		return topicadmin.Refuse(kerr.InvalidReplicationFactor,
+			t.ReplicationFactor, replicas, ReplicationHint)
+	case t.ReplicationFactor > replicas && cluster.GatewaysOf(c.topics) != nil:
+		return Refuse(kerr.InvalidReplicationFactor,
 			"Unable to replicate the partition %d time(s): Gateways store no replicas, and the storage cluster has only 1 node. %s",
-			t.ReplicationFactor, topicadmin.ReplicationHint)
+			t.ReplicationFactor, ReplicationHint)
 	case t.ReplicationFactor > replicas:
-		return topicadmin.Refuse(kerr.InvalidReplicationFactor,
+		return Refuse(kerr.InvalidReplicationFactor,
 			"Unable to replicate the partition %d time(s): The target replication factor of %[1]d cannot be reached because only 1 broker(s) are registered. %s",
-			t.ReplicationFactor, topicadmin.ReplicationHint)
+			t.ReplicationFactor, ReplicationHint)
 	}
-	return topicadmin.Fault{}
+	return Fault{}
 }
 
 // failed is the fault for an error of the backend.
-func failed(name string, err error) topicadmin.Fault {
+func failed(name string, err error) Fault {
 	if errors.Is(err, backend.ErrTopicExists) {
-		return topicadmin.Refuse(kerr.TopicAlreadyExists, "Topic '%s' already exists.", name)
+		return Refuse(kerr.TopicAlreadyExists, "Topic '%s' already exists.", name)
 	}
-	fault := topicadmin.Failed(err)
+	fault := Failed(err)
 	if why, ok := errors.AsType[explained](err); ok {
 		fault.Message = new("Topic '" + name + "' is not ready: " + why.ClientMessage() + ".")
 	}
