@@ -40,7 +40,7 @@
 // testdata: timed events, the expected responses and the resulting state. After a change, regenerate them and
 // review the diff:
 //
-//	go test ./coordinator/group -run 'TestScenarios$' -rewrite
+//	go test ./coordinator/internal/group -run 'TestScenarios$' -rewrite
 //
 // # Adding a coordinator
 //

@@ -6,7 +6,7 @@
 #   G104  unchecked errors: those of Close and of deadlines on error paths
 #   G304  variable file names: they come from the operator's configuration and command line
 #   G115  integer conversions, only in packages that handle numbers that are already validated. It stays
-#         on where client input is parsed: core/wire, core/guard, handlers and security.
+#         on where client input is parsed: internal/protocol/wire, core/guard, handlers and security.
 # Test helpers, examples and bench are not scanned.
 set -euo pipefail
 cd "$(dirname "$0")/.."
@@ -26,6 +26,6 @@ pending=$(comm -23 <(sort <<<"$packages") <(sort -u "$passed"))
 
 # shellcheck disable=SC2046 # one argument for each directory
 "$go" run github.com/securego/gosec/v2/cmd/gosec@v2.30.0 -quiet -nosec-require-rules -nosec-require-justification -exclude=G104,G304 \
-	-exclude-rules='core/(record|backend|telemetry|topicconfig)/.*:G115;coordinator/.*:G115;(app|admin)/.*:G115' \
+	-exclude-rules='core/(record|backend|telemetry|topicconfig)/.*:G115;coordinator/.*:G115;internal/(transactions/host|storage/(offsetfile|watch))/.*:G115;(app|admin)/.*:G115' \
 	$(cut -d ' ' -f 2 <<<"$pending")
 echo "$pending" >>"$passed"

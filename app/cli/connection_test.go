@@ -18,7 +18,7 @@ import (
 	"github.com/iggykafka/gateway/app/cli"
 	"github.com/iggykafka/gateway/app/gatewaytest"
 	"github.com/iggykafka/gateway/core/server"
-	"github.com/iggykafka/gateway/security/ssl/ssltest"
+	"github.com/iggykafka/gateway/internal/test/ssltest"
 )
 
 // guarded is a gateway with TLS and the user alice, whose password is in a file.

@@ -15,8 +15,8 @@ import (
 	"github.com/iggykafka/gateway/app/cli"
 	"github.com/iggykafka/gateway/app/gatewaytest"
 	"github.com/iggykafka/gateway/core/handler"
+	"github.com/iggykafka/gateway/internal/test/ssltest"
 	"github.com/iggykafka/gateway/plugin"
-	"github.com/iggykafka/gateway/security/ssl/ssltest"
 )
 
 func TestCertificatesAsEditorsSaveThem(t *testing.T) {

@@ -14,9 +14,9 @@ import (
 	"github.com/iggykafka/gateway/app/gatewaytest"
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/core/pluginconfig"
+	"github.com/iggykafka/gateway/internal/test/ssltest"
 	"github.com/iggykafka/gateway/plugin"
 	"github.com/iggykafka/gateway/plugin/jsonschema"
-	"github.com/iggykafka/gateway/security/ssl/ssltest"
 )
 
 // produce runs the command, and returns its warnings.

@@ -23,7 +23,7 @@ import (
 	"github.com/iggykafka/gateway/app/cli"
 	"github.com/iggykafka/gateway/app/gatewaytest"
 	"github.com/iggykafka/gateway/core/server"
-	"github.com/iggykafka/gateway/security/ssl/ssltest"
+	"github.com/iggykafka/gateway/internal/test/ssltest"
 )
 
 // guest is a gateway with ACLs and the user carol, who may only describe topics and groups whose

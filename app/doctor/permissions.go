@@ -3,7 +3,7 @@ package doctor
 import (
 	"fmt"
 
-	"github.com/iggykafka/gateway/core/permissions"
+	"github.com/iggykafka/gateway/internal/util/permissions"
 )
 
 // File is a file or directory that other users of the machine should not have access to.

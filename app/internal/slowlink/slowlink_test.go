@@ -15,7 +15,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"go.uber.org/goleak"
 
-	"github.com/iggykafka/gateway/security/ssl/ssltest"
+	"github.com/iggykafka/gateway/internal/test/ssltest"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }

@@ -17,7 +17,7 @@ func Restore(from io.Reader, cfg Config, opts Options) (archive.Manifest, error)
 
 // RestoreFenced is Restore for a store whose clients may still be running. Their transactions cannot commit, their
 // groups return to the committed offsets, and the schema registry skips IDs. fence rewrites the saved state of a
-// transactional ID: pass Fence of package coordinator/transaction/host. With nil, no client is fenced.
+// transactional ID: pass Fence of package internal/transactions/host. With nil, no client is fenced.
 func RestoreFenced(from io.Reader, cfg Config, opts Options, fence func(saved []byte, now time.Time) []byte) (none archive.Manifest, _ error) {
 	if err := cfg.Validate(); err != nil {
 		return none, err

@@ -19,7 +19,7 @@ import (
 	"github.com/iggykafka/gateway/core/record/recordtest"
 )
 
-// Real clients decide for themselves how many requests they have in flight; clienttest/fixtures tests those.
+// Real clients decide for themselves how many requests they have in flight; internal/clienttest/fixtures tests those.
 // This producer always sends five to new partitions before it reads a response.
 func TestNoRequestOvertakesOneThatARuleActsOn(t *testing.T) {
 	t.Parallel()

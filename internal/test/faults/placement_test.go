@@ -13,7 +13,7 @@ import (
 	"github.com/iggykafka/gateway/plugin"
 )
 
-// These tests cover where an error goes. clienttest/fixtures compares that with Kafka's library.
+// These tests cover where an error goes. internal/clienttest/fixtures compares that with Kafka's library.
 
 var refuseAll = plugin.New("refuse", plugin.AroundAll(
 	func(ctx context.Context, call handler.Call, req kmsg.Request, _ plugin.Next[kmsg.Response]) (kmsg.Response, error) {

@@ -14,7 +14,7 @@ import (
 const subjectsPage = "internal/README.md"
 
 // notSubjects are the other folders in internal.
-var notSubjects = []string{"internal/util", "internal/test", "internal/filerange"}
+var notSubjects = []string{"internal/util", "internal/test", "internal/clienttest", "internal/filerange"}
 
 var (
 	subjectRow   = regexp.MustCompile(`(?m)^\| \[(\w+)\]\(\w+\) \|.*\|(.*)\|$`)

@@ -46,7 +46,7 @@ func TestOnlyAWritableExt4IsChecked(t *testing.T) {
 	require.False(t, checked)
 }
 
-// The race that makes ext4 confirm a lost sync is left to TestStressMovedVolume in clienttest/failover.
+// The race that makes ext4 confirm a lost sync is left to TestStressMovedVolume in internal/clienttest/failover.
 func TestSyncFailsOnceTheJournalHasAborted(t *testing.T) {
 	if _, err := exec.LookPath("mkfs.ext4"); err != nil || os.Geteuid() != 0 || testing.Short() {
 		t.Skip("needs root, mkfs.ext4 and no -short")

@@ -1,0 +1,15 @@
+// Package failover tests what clients see while gateways and Iggy fail. Gateway processes use an Iggy
+// server or cluster, and the tests restart, kill, pause and disconnect them under the workload of
+// package history. The workload also runs against one gateway on the embedded store.
+// The tests that wait for a lease to end need the tag clients. Those that use realServer
+// run on the fake server only with the tag stress.
+//
+// This package is for contributors, who run its tests.
+//
+// The stress tests inject KAFKA_GATEWAY_TEST_FAULTS faults (default 50), which they choose with
+// KAFKA_GATEWAY_TEST_SEED (default 1). They check the clients' history and log failover times.
+// The tag clients adds librdkafka and Java. IGGY_TEST_VERSION selects a version of Iggy, and
+// KAFKA_GATEWAY_TEST_BINARY another gateway:
+//
+//	IGGY_SERVER=... IGGY_SERVER_0_9=... go test -tags stress,clients -v -timeout 2h -run TestStress ./internal/clienttest/failover
+package failover
