@@ -14,41 +14,41 @@ type Config struct {
 	// checks and the web console (default 127.0.0.1:9644; "": disabled). Port 0 picks
 	// a free port. If the gateway has authentication or an authorizer, the console needs
 	// admin.basic_auth on any address but loopback.
-	Listen string `koanf:"listen"`
+	Listen string `config:"listen"`
 	// Certificate is the PEM file with a certificate chain that makes the admin listener
 	// serve HTTPS, also to probes and scrapers (default "": plain HTTP). It is reloaded
 	// when it changes.
-	Certificate string `koanf:"certificate,path"`
+	Certificate string `config:"certificate,path"`
 	// Key is the PEM file with the private key of admin.certificate (default "": the key
 	// is in the certificate's file).
-	Key string `koanf:"key,path"`
+	Key string `config:"key,path"`
 	// BasicAuth makes the console ask for the name and password of a Kafka user, and show
 	// only what the user's ACLs allow (default false). Health checks and metrics need no
 	// password. Set admin.certificate too, because browsers send the password with every
 	// request.
-	BasicAuth bool `koanf:"basic_auth"`
+	BasicAuth bool `config:"basic_auth"`
 	// Pprof serves Go runtime profiles at /debug/pprof/ on the admin listener (default
 	// false). Profiling costs CPU time, and profiles reveal file names and
 	// command-line flags.
-	Pprof bool `koanf:"pprof"`
+	Pprof bool `config:"pprof"`
 	// SensitivePages controls whether the console shows record contents, ACLs, users and
 	// quotas: true, false or auto (default auto: with admin.basic_auth, or if admin.listen
 	// is a loopback address and the gateway has neither authentication nor an authorizer).
 	// With true and without admin.basic_auth, anyone who can open the console can
 	// read every topic.
-	SensitivePages string `koanf:"sensitive_pages"`
+	SensitivePages string `config:"sensitive_pages"`
 	// Actions lets the console produce records, create, change and delete topics, reset
 	// offsets and delete groups (default false: it is read-only). Each action is a Kafka
 	// request of the console's user. It needs admin.basic_auth too, unless admin.listen is a
 	// loopback address and the gateway has neither authentication nor an authorizer.
-	Actions bool `koanf:"actions"`
+	Actions bool `config:"actions"`
 	// ActionHosts lists the host names under which browsers reach the console, with commas
 	// between them (default "": none). An action is accepted only for these, an IP address,
 	// localhost and the name in admin.listen. On a loopback address, that holds for every page,
 	// and for the schema registry.
-	ActionHosts string `koanf:"action_hosts"`
+	ActionHosts string `config:"action_hosts"`
 	// SchemaRegistry configures how the console decodes records.
-	SchemaRegistry SchemaRegistry `koanf:"schema_registry"`
+	SchemaRegistry SchemaRegistry `config:"schema_registry"`
 }
 
 // SchemaRegistry is the section "admin.schema_registry".
@@ -56,24 +56,24 @@ type SchemaRegistry struct {
 	// URL is the address of a Confluent-compatible schema registry, or several with commas
 	// between them. The console uses it to show Avro, Protobuf and JSON Schema records as
 	// JSON (default "": the built-in registry, if registry.listen is set).
-	URL string `koanf:"url"`
+	URL string `config:"url"`
 	// User is the user name for basic authentication at the registry (default "": none).
-	User string `koanf:"user"`
+	User string `config:"user"`
 	// PasswordFile is a file that contains only the password of admin.schema_registry.user.
 	// It is reread for each request (default "": none).
-	PasswordFile string `koanf:"password_file,path"`
+	PasswordFile string `config:"password_file,path"`
 	// TokenFile is a file that contains a bearer token for the registry. It is reread for
 	// each request (default "": none).
-	TokenFile string `koanf:"token_file,path"`
+	TokenFile string `config:"token_file,path"`
 	// CA is a PEM file with the CA certificates to trust for the registry (default "": those
 	// of the system).
-	CA string `koanf:"ca,path"`
+	CA string `config:"ca,path"`
 	// Certificate is a PEM file with the client certificate for the registry (default "":
 	// none).
-	Certificate string `koanf:"certificate,path"`
+	Certificate string `config:"certificate,path"`
 	// Key is a PEM file with the private key of admin.schema_registry.certificate (default
 	// "": the key is in the certificate's file).
-	Key string `koanf:"key,path"`
+	Key string `config:"key,path"`
 }
 
 // The values of Config.SensitivePages. An empty value means SensitiveAuto.

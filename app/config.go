@@ -40,59 +40,59 @@ type Config struct {
 	// storage.dir is set. The console shows records and acts without a login, unless Kafka
 	// clients authenticate or are authorized. If listen has port 0, all default ports are free
 	// ones. A line of JSON with all addresses follows the ready line.
-	Dev bool `koanf:"dev"`
+	Dev bool `config:"dev"`
 	// Faults lets tests add rules that fail, delay or disconnect requests, with "kafka-gateway
 	// faults" or at /debug/faults on the admin listener (default false). --dev does not set
 	// it. Never set it in production.
-	Faults bool `koanf:"faults"`
+	Faults bool `config:"faults"`
 	// Server holds the keys about connections and requests; they have no
 	// section.
-	Server server.Config `koanf:",squash"`
+	Server server.Config `config:",squash"`
 	// NodeID is the broker ID of the gateway (default 1). With scale_out.enabled, each
 	// gateway needs its own.
-	NodeID int32 `koanf:"node_id,zero"`
+	NodeID int32 `config:"node_id,zero"`
 	// Rack is the rack or zone that clients see for this gateway, as Kafka's broker.rack
 	// (default "": none). It does not affect which partitions the gateway leads.
-	Rack string `koanf:"rack"`
+	Rack string `config:"rack"`
 	// DescribePartitionsMax is the maximum number of partitions in one
 	// DescribeTopicPartitions response (default 2000).
-	DescribePartitionsMax int32 `koanf:"describe_partitions_max"`
+	DescribePartitionsMax int32 `config:"describe_partitions_max"`
 
-	Storage  Storage            `koanf:"storage"`
-	Iggy     iggy.Config        `koanf:"iggy"`
-	ScaleOut active.Config      `koanf:"scale_out"`
-	Topics   settings.Topics    `koanf:"topics"`
-	Message  Message            `koanf:"message"`
-	Producer Producer           `koanf:"producer"`
-	Fetch    settings.Fetch     `koanf:"fetch"`
-	Offsets  settings.Offsets   `koanf:"offsets"`
-	Groups   coordinator.Config `koanf:"groups"`
+	Storage  Storage            `config:"storage"`
+	Iggy     iggy.Config        `config:"iggy"`
+	ScaleOut active.Config      `config:"scale_out"`
+	Topics   settings.Topics    `config:"topics"`
+	Message  Message            `config:"message"`
+	Producer Producer           `config:"producer"`
+	Fetch    settings.Fetch     `config:"fetch"`
+	Offsets  settings.Offsets   `config:"offsets"`
+	Groups   coordinator.Config `config:"groups"`
 	// StartupTopics lists the topics that the gateway creates when it starts.
-	StartupTopics StartupTopics `koanf:"startup_topics"`
+	StartupTopics StartupTopics `config:"startup_topics"`
 	// Transactions configures the transaction coordinator.
-	Transactions transaction.Config `koanf:"transactions"`
-	Log          Log                `koanf:"log"`
-	Admin        admin.Config       `koanf:"admin"`
-	Metrics      metrics.Config     `koanf:"metrics"`
-	Tracing      tracing.Config     `koanf:"tracing"`
+	Transactions transaction.Config `config:"transactions"`
+	Log          Log                `config:"log"`
+	Admin        admin.Config       `config:"admin"`
+	Metrics      metrics.Config     `config:"metrics"`
+	Tracing      tracing.Config     `config:"tracing"`
 	// Telemetry configures the metrics that clients push (KIP-714).
-	Telemetry telemetry.Config `koanf:"telemetry"`
+	Telemetry telemetry.Config `config:"telemetry"`
 	// TLS configures the encrypted listeners.
-	TLS ssl.Config `koanf:"tls"`
+	TLS ssl.Config `config:"tls"`
 	// SASL configures client authentication.
-	SASL SASL `koanf:"sasl"`
+	SASL SASL `config:"sasl"`
 	// Authorization configures what clients are allowed to do.
-	Authorization authorizer.Config `koanf:"authorization"`
+	Authorization authorizer.Config `config:"authorization"`
 	// Quotas configures client quotas.
-	Quotas quotas.Config `koanf:"quotas"`
+	Quotas quotas.Config `config:"quotas"`
 	// Audit configures the audit log.
-	Audit audit.Config `koanf:"audit"`
+	Audit audit.Config `config:"audit"`
 	// Registry configures the built-in schema registry.
-	Registry Registry `koanf:"registry"`
+	Registry Registry `config:"registry"`
 	// Mirror configures imports into mirror topics.
-	Mirror importguard.Config `koanf:"mirror"`
+	Mirror importguard.Config `config:"mirror"`
 	// Replica makes the gateway a replica of another cluster.
-	Replica Replica `koanf:"replica"`
+	Replica Replica `config:"replica"`
 }
 
 // StartupTopics is the section "startup_topics", and StartupTopic one of its entries.
@@ -110,18 +110,18 @@ type Storage struct {
 	// embedded). "embedded" uses files in storage.dir. "memory" loses all data at
 	// shutdown. "iggy" uses the Apache Iggy server configured in the iggy section and
 	// ignores the other storage keys.
-	Backend         string `koanf:"backend"`
-	embedded.Config `koanf:",squash"`
+	Backend         string `config:"backend"`
+	embedded.Config `config:",squash"`
 }
 
 // SASL is the section "sasl".
 type SASL struct {
-	Logins sasl.Config  `koanf:",squash"`
-	Users  users.Config `koanf:",squash"`
-	Plain  plain.Config `koanf:"plain"`
+	Logins sasl.Config  `config:",squash"`
+	Users  users.Config `config:",squash"`
+	Plain  plain.Config `config:"plain"`
 	// Iggy configures PLAIN authentication against the users of an Iggy server.
-	Iggy        iggyusers.Config   `koanf:"iggy"`
-	OAuthBearer oauthbearer.Config `koanf:"oauthbearer"`
+	Iggy        iggyusers.Config   `config:"iggy"`
+	OAuthBearer oauthbearer.Config `config:"oauthbearer"`
 }
 
 // Validate reports every value that cannot work, one line each.
@@ -133,23 +133,23 @@ func (s SASL) Validate() error {
 type Message struct {
 	// MaxBytes is the maximum size of a record batch after compression, in bytes, for
 	// topics that do not set max.message.bytes (default 1048588).
-	MaxBytes int32 `koanf:"max_bytes"`
+	MaxBytes int32 `config:"max_bytes"`
 }
 
 // Producer is the section "producer".
 type Producer struct {
 	// IDExpiration is how long the sequence numbers of an idle idempotent producer are
 	// retained (default 24h).
-	IDExpiration time.Duration `koanf:"id_expiration"`
+	IDExpiration time.Duration `config:"id_expiration"`
 }
 
 // Log is the section "log".
 type Log struct {
 	// Level is the minimum level of messages logged to standard error: debug, info,
 	// warn or error (default info).
-	Level string `koanf:"level"`
+	Level string `config:"level"`
 	// Format is the log format: console or json (default console).
-	Format string `koanf:"format"`
+	Format string `config:"format"`
 }
 
 // DefaultConfig returns the configuration in which every key has its default value.

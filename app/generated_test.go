@@ -41,7 +41,7 @@ func collect(t *testing.T, docs *bytes.Buffer, prefix string, section reflect.Ty
 	comments := commentsOf(t, section)
 	for i := range section.NumField() {
 		f := section.Field(i)
-		tag, options, _ := strings.Cut(f.Tag.Get("koanf"), ",")
+		tag, options, _ := strings.Cut(f.Tag.Get("config"), ",")
 		switch {
 		case options == "squash":
 			collect(t, docs, prefix, f.Type)

@@ -14,72 +14,72 @@ type Config struct {
 	// group is saved in the storage backend, survives gateway restarts and exists for as
 	// long as it has committed offsets, as in Kafka. With "memory", a group is deleted
 	// when its last member leaves or the gateway stops; its committed offsets are kept.
-	Coordinator string `koanf:"coordinator"`
+	Coordinator string `config:"coordinator"`
 	// MinSessionTimeout is the minimum session timeout that a member may request
 	// (default 6s).
-	MinSessionTimeout time.Duration `koanf:"min_session_timeout"`
+	MinSessionTimeout time.Duration `config:"min_session_timeout"`
 	// MaxSessionTimeout is the maximum session timeout that a member may request
 	// (default 30m).
-	MaxSessionTimeout time.Duration `koanf:"max_session_timeout"`
+	MaxSessionTimeout time.Duration `config:"max_session_timeout"`
 	// MaxRebalanceTimeout caps the rebalance timeout that members request (default 0:
 	// no cap).
-	MaxRebalanceTimeout time.Duration `koanf:"max_rebalance_timeout,zero"`
+	MaxRebalanceTimeout time.Duration `config:"max_rebalance_timeout,zero"`
 	// InitialRebalanceDelay is how long a new group waits for more members before its
 	// first rebalance completes (default 3s; 0: no delay).
-	InitialRebalanceDelay time.Duration `koanf:"initial_rebalance_delay,zero"`
+	InitialRebalanceDelay time.Duration `config:"initial_rebalance_delay,zero"`
 	// StreamsInitialRebalanceDelay is how long a new streams group waits for more members,
 	// unless its group config says otherwise (default 3s; 0: no delay).
-	StreamsInitialRebalanceDelay time.Duration `koanf:"streams_initial_rebalance_delay,zero"`
+	StreamsInitialRebalanceDelay time.Duration `config:"streams_initial_rebalance_delay,zero"`
 	// NewMemberJoinTimeout is how long a new member may wait for its first join to
 	// complete before it is removed (default 5m).
-	NewMemberJoinTimeout time.Duration `koanf:"new_member_join_timeout"`
+	NewMemberJoinTimeout time.Duration `config:"new_member_join_timeout"`
 	// ConsumerSessionTimeout is how long a member of a consumer (KIP-848), share or
 	// streams group stays in its group without a heartbeat (default 45s; 0: the default).
-	ConsumerSessionTimeout time.Duration `koanf:"consumer_session_timeout,zero"`
+	ConsumerSessionTimeout time.Duration `config:"consumer_session_timeout,zero"`
 	// ConsumerHeartbeatInterval is how often members of consumer, share and streams
 	// groups send heartbeats (default 5s; 0: the default).
-	ConsumerHeartbeatInterval time.Duration `koanf:"consumer_heartbeat_interval,zero"`
+	ConsumerHeartbeatInterval time.Duration `config:"consumer_heartbeat_interval,zero"`
 	// ConsumerAssignor is the assignor of a consumer group whose members request none:
 	// uniform, range or a plugin's (default uniform).
-	ConsumerAssignor string `koanf:"consumer_assignor"`
+	ConsumerAssignor string `config:"consumer_assignor"`
 	// MaxGroups is the maximum number of groups (default 100000). A group that has
 	// only committed offsets at the start counts once a member joins it.
-	MaxGroups int `koanf:"max_groups"`
+	MaxGroups int `config:"max_groups"`
 	// MaxMembers is the maximum number of members in one group, including pending
 	// member IDs (default 5000).
-	MaxMembers int `koanf:"max_members"`
+	MaxMembers int `config:"max_members"`
 	// MaxTotalMembers is the maximum number of members across all groups (default
 	// 100000).
-	MaxTotalMembers int `koanf:"max_total_members"`
+	MaxTotalMembers int `config:"max_total_members"`
 	// MaxProtocols is the maximum number of protocols that one member may list
 	// (default 64).
-	MaxProtocols int `koanf:"max_protocols"`
+	MaxProtocols int `config:"max_protocols"`
 	// MaxMemberBytes is the maximum combined size of the instance ID, protocol names
 	// and metadata in one JoinGroup request, and the maximum size of one assignment
 	// (default 1MiB). It also limits the IDs and subscription in the heartbeats of the
 	// other group protocols.
-	MaxMemberBytes int `koanf:"max_member_bytes"`
+	MaxMemberBytes int `config:"max_member_bytes"`
 	// MaxRosterBytes is the maximum combined size of one group's member IDs, instance
 	// IDs and each member's largest metadata (default 64MiB). The durable coordinator
 	// also limits the stored state of a group's members to 12 MiB.
-	MaxRosterBytes int64 `koanf:"max_roster_bytes"`
+	MaxRosterBytes int64 `config:"max_roster_bytes"`
 	// MemoryBudget is the maximum size of the state of all groups together (default
 	// 256MiB). The durable coordinator accepts no new group once seven eighths of it are used.
-	MemoryBudget int64 `koanf:"memory_budget"`
+	MemoryBudget int64 `config:"memory_budget"`
 	// RetainClientIdentity controls whether each member's client ID and host are kept
 	// and returned by DescribeGroups: true, false or auto (default auto: true with the
 	// durable coordinator, false with the memory coordinator). With false, both fields
 	// are empty.
-	RetainClientIdentity Switch `koanf:"retain_client_identity"`
+	RetainClientIdentity Switch `config:"retain_client_identity"`
 	// OffsetsRetention is how long committed offsets are kept after the last member
 	// leaves their group (default 0: until half of max_groups, of memory_budget or of the
 	// store's limit on offsets is used, and at least 168h). For a topic that no member
 	// subscribes to, the time counts from the commit (KIP-211). The memory coordinator
 	// never expires offsets.
-	OffsetsRetention time.Duration `koanf:"offsets_retention,zero"`
+	OffsetsRetention time.Duration `config:"offsets_retention,zero"`
 	// OffsetsCheckInterval is the interval between scans for expired offsets (default
 	// 10m). It applies only to the durable coordinator.
-	OffsetsCheckInterval time.Duration `koanf:"offsets_check_interval"`
+	OffsetsCheckInterval time.Duration `config:"offsets_check_interval"`
 }
 
 // Switch is a boolean setting with a third value, [Auto], which leaves the choice to the

@@ -8,14 +8,14 @@ type Config struct {
 	// is not reported). A group has one series for each partition with a committed
 	// offset, and as many are allowed for those without one. Over the limit,
 	// the least recently used groups are omitted and counted.
-	LagSeriesMax int `koanf:"lag_series_max,zero"`
+	LagSeriesMax int `config:"lag_series_max,zero"`
 	// LagInterval is how long consumer lag is cached, so that frequent scrapes add no
 	// load to the storage backend (default 10s).
-	LagInterval time.Duration `koanf:"lag_interval"`
+	LagInterval time.Duration `config:"lag_interval"`
 	// TrafficTopicsMax is the maximum number of topics whose traffic is reported (default
 	// 1000; 0: none). A topic has four series. Over the limit, the topics with the fewest
 	// bytes in the last minute are omitted and counted. The console shows all topics.
-	TrafficTopicsMax int `koanf:"traffic_topics_max,zero"`
+	TrafficTopicsMax int `config:"traffic_topics_max,zero"`
 }
 
 // DefaultConfig returns the defaults.

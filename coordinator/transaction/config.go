@@ -10,18 +10,18 @@ import (
 type Config struct {
 	// MaxTimeout is the maximum transaction timeout that a producer may request
 	// (default 15m).
-	MaxTimeout time.Duration `koanf:"max_timeout"`
+	MaxTimeout time.Duration `config:"max_timeout"`
 	// IDExpiration is how long a transactional ID is kept after its last transaction
 	// (default 168h).
-	IDExpiration time.Duration `koanf:"id_expiration"`
+	IDExpiration time.Duration `config:"id_expiration"`
 	// MaxIDs is the maximum number of transactional IDs. At the limit, idle IDs expire
 	// early (default 100000).
-	MaxIDs int `koanf:"max_ids"`
+	MaxIDs int `config:"max_ids"`
 	// MaxOpen is the maximum number of open transactions (default 10000).
-	MaxOpen int `koanf:"max_open"`
+	MaxOpen int `config:"max_open"`
 	// MaxPartitions is the maximum number of partitions that one transaction may write
 	// to (default 10000).
-	MaxPartitions int `koanf:"max_partitions"`
+	MaxPartitions int `config:"max_partitions"`
 }
 
 // DefaultConfig returns the defaults.

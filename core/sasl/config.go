@@ -12,32 +12,32 @@ type Config struct {
 	// Mechanisms lists the SASL mechanisms that listeners may offer (default "": every
 	// mechanism that is built in and has the configuration it needs). OAUTHBEARER
 	// needs sasl.oauthbearer.jwks.
-	Mechanisms []string `koanf:"mechanisms"`
+	Mechanisms []string `config:"mechanisms"`
 	// MaxReauth is the maximum lifetime of a SASL session, after which the client must
 	// re-authenticate on its connection (default 0s: until the client's credential
 	// expires).
-	MaxReauth time.Duration `koanf:"max_reauth,zero"`
+	MaxReauth time.Duration `config:"max_reauth,zero"`
 	// MaxTokenSize is the maximum size of a SASL token sent by a client (default
 	// 64KiB). A larger token closes the connection.
-	MaxTokenSize int `koanf:"max_token_size"`
+	MaxTokenSize int `config:"max_token_size"`
 	// MaxLogins is the maximum number of authentication attempts verified concurrently
 	// (default 16). Further attempts are queued. Each one costs CPU time or a call to
 	// another server.
-	MaxLogins int `koanf:"max_logins"`
+	MaxLogins int `config:"max_logins"`
 	// MaxLoginsPerAddress is the maximum number of authentication attempts from one IP
 	// address verified concurrently (default 4). An IPv6 /64 network counts as one
 	// address.
-	MaxLoginsPerAddress int `koanf:"max_logins_per_address"`
+	MaxLoginsPerAddress int `config:"max_logins_per_address"`
 	// FailureDelay is the delay before the response to a failed authentication
 	// (default 100ms; 0: no delay and no brute-force limit). It doubles with each
 	// further failure from the same IP address, and resets after a minute without
 	// failures.
-	FailureDelay time.Duration `koanf:"failure_delay,zero"`
+	FailureDelay time.Duration `config:"failure_delay,zero"`
 	// MaxFailureDelay is the upper limit for the delay that starts at
 	// sasl.failure_delay (default 5s). It also sets the brute-force limit: in this
 	// time, one IP address can fail at most 32 times per user name and 128 times in
 	// total.
-	MaxFailureDelay time.Duration `koanf:"max_failure_delay,zero"`
+	MaxFailureDelay time.Duration `config:"max_failure_delay,zero"`
 }
 
 // DefaultConfig returns the defaults.

@@ -22,62 +22,62 @@ type Config struct {
 	// the listener named "default". Set listen to "" to use only the listeners in the
 	// listeners section. The default address and localhost also accept on [::1],
 	// except with an authorizer, a trusted proxy or iggy.standby.
-	Listen string `koanf:"listen"`
+	Listen string `config:"listen"`
 	// Advertise is the address that clients are told to connect to, as host or
 	// host:port (default "": the address that the listener is bound to). It is
 	// required when listen is a wildcard address such as 0.0.0.0:9092. With
 	// from:connection, each client gets the local address of its own connection. With
 	// from:http, clients wait for the first HTTP request GET /advertise to this listener, and
 	// get its Host header; that needs a single gateway without TLS, SASL or an authorizer.
-	Advertise string `koanf:"advertise"`
+	Advertise string `config:"advertise"`
 	// Protocol is the security protocol: PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL
 	// (default PLAINTEXT).
-	Protocol string `koanf:"protocol"`
+	Protocol string `config:"protocol"`
 	// Mechanisms lists the SASL mechanisms that this listener offers, a subset of
 	// sasl.mechanisms (default "": all of them).
-	Mechanisms []string `koanf:"mechanisms"`
+	Mechanisms []string `config:"mechanisms"`
 	// MaxFrameSize is the maximum size of a request or response (default 100MiB). A
 	// client that sends a larger request is disconnected. A Fetch response may have
 	// one batch of up to this size in addition.
-	MaxFrameSize int `koanf:"max_frame_size"`
+	MaxFrameSize int `config:"max_frame_size"`
 	// MaxConnections is the maximum number of open connections across all listeners
 	// (default 10000). At the limit, a new connection replaces one that has not sent a
 	// request or authenticated yet, if that one is 5s old or its address has many such
 	// connections. Otherwise the new connection is closed immediately. The maximum is
 	// lowered if the limit on open files (ulimit -n) is too low.
-	MaxConnections int `koanf:"max_connections"`
+	MaxConnections int `config:"max_connections"`
 	// MaxConnectionsPerAddress is the maximum number of open connections from one IP
 	// address (default 0: unlimited). An IPv6 /64 network counts as one address.
 	// At the limit, a new connection replaces one that has sent nothing for
 	// first_request_timeout. Otherwise it is closed immediately.
-	MaxConnectionsPerAddress int `koanf:"max_connections_per_address,zero"`
+	MaxConnectionsPerAddress int `config:"max_connections_per_address,zero"`
 	// ConnectionRate is the maximum number of connections accepted per second across
 	// all listeners, with an equal burst size (default 0: unlimited). Further
 	// connections wait. To limit the rate per IP address, use
 	// quotas.connection_creation_rate.
-	ConnectionRate float64 `koanf:"connection_rate"`
+	ConnectionRate float64 `config:"connection_rate"`
 	// FirstRequestTimeout is how long a new connection has for any TLS handshake and
 	// SASL authentication before it is closed (default 30s). It also limits the wait
 	// for the first byte from a trusted proxy, or on a listener that advertises
 	// from:http. Without SASL, a connection may then be silent for idle_timeout. Its
 	// first request gets this timeout anew, counted from its first byte and extended
 	// while it keeps arriving at 8 KiB/s or more.
-	FirstRequestTimeout time.Duration `koanf:"first_request_timeout"`
+	FirstRequestTimeout time.Duration `config:"first_request_timeout"`
 	// IdleTimeout is how long a connection may be idle, with no request in flight or
 	// arriving, before it is closed (default 10m).
-	IdleTimeout time.Duration `koanf:"idle_timeout"`
+	IdleTimeout time.Duration `config:"idle_timeout"`
 	// ReadTimeout is how long a request may take to arrive, counted from its first
 	// byte, before the connection is closed (default 15s). The timeout grows by 1s per
 	// MiB of request size, and is extended while the request keeps arriving at 8 KiB/s
 	// or more.
-	ReadTimeout time.Duration `koanf:"read_timeout"`
+	ReadTimeout time.Duration `config:"read_timeout"`
 	// WriteTimeout is how long a client may take to read a response before the
 	// connection is closed (default 10s). The timeout grows by 1s per MiB of response
 	// size, and is extended while the client keeps reading at 8 KiB/s or more.
-	WriteTimeout time.Duration `koanf:"write_timeout"`
+	WriteTimeout time.Duration `config:"write_timeout"`
 	// ShutdownDrain is how long in-flight requests may continue during shutdown
 	// (default 25s; 0: cancel them immediately).
-	ShutdownDrain time.Duration `koanf:"shutdown_drain,zero"`
+	ShutdownDrain time.Duration `config:"shutdown_drain,zero"`
 	// MemoryBudget is the memory available to all in-flight requests together, for
 	// large frames, decoded request bodies and the estimated size of responses
 	// (default 512MiB). The default is lowered to half of a cgroup memory limit if
@@ -86,19 +86,19 @@ type Config struct {
 	// eighth of the budget is reserved for reading pipelined requests ahead, as long
 	// as the rest still fits the largest request and the largest response. Fetch
 	// responses use at most half of the rest, and get smaller when memory is scarce.
-	MemoryBudget int64 `koanf:"memory_budget"`
+	MemoryBudget int64 `config:"memory_budget"`
 	// BudgetWait is how long a request waits for memory when memory_budget is
 	// exhausted, before its connection is closed (default 5s; 0: do not wait). A Fetch
 	// that waits this long for other Fetch responses returns no records instead. A
 	// Produce request that has not been read yet waits for read_timeout longer.
-	BudgetWait time.Duration `koanf:"budget_wait,zero"`
+	BudgetWait time.Duration `config:"budget_wait,zero"`
 	// RequestMemory is the maximum size of one request body after decoding (default
 	// 64MiB). A larger request is treated as malformed.
-	RequestMemory int64 `koanf:"request_memory"`
+	RequestMemory int64 `config:"request_memory"`
 	// ProxyProtocol configures the PROXY protocol.
-	ProxyProtocol ProxyProtocolConfig `koanf:"proxy_protocol"`
+	ProxyProtocol ProxyProtocolConfig `config:"proxy_protocol"`
 	// Listeners holds additional listeners by name.
-	Listeners map[string]ListenerConfig `koanf:"listeners"`
+	Listeners map[string]ListenerConfig `config:"listeners"`
 }
 
 // DefaultConfig returns the defaults.

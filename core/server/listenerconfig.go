@@ -19,38 +19,38 @@ const DefaultListener = "default"
 type ListenerConfig struct {
 	// Listen is the address to listen on, as host:port (default "": none; every
 	// listener must set it). Port 0 picks a free port.
-	Listen string `koanf:"listen"`
+	Listen string `config:"listen"`
 	// Advertise is the address that this listener's clients are told to connect to, as
 	// host, host:port, from:connection or from:http (default "": the address that the
 	// listener is bound to).
-	Advertise string `koanf:"advertise"`
+	Advertise string `config:"advertise"`
 	// Protocol is the security protocol: PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL
 	// (default PLAINTEXT).
-	Protocol string `koanf:"protocol"`
+	Protocol string `config:"protocol"`
 	// Mechanisms lists the SASL mechanisms that this listener offers, a subset of
 	// sasl.mechanisms (default "": all of them).
-	Mechanisms []string `koanf:"mechanisms"`
+	Mechanisms []string `config:"mechanisms"`
 	// Certificate is the PEM file with this listener's certificate chain (default "":
 	// use tls.certificate).
-	Certificate string `koanf:"certificate,path"`
+	Certificate string `config:"certificate,path"`
 	// Key is the PEM file with this listener's private key (default "": use tls.key
 	// or, if the listener has its own certificate, the key in that file).
-	Key string `koanf:"key,path"`
+	Key string `config:"key,path"`
 	// ClientCA is the PEM file with the CA certificates that this listener uses to
 	// verify client certificates (default "": use tls.client_ca).
-	ClientCA string `koanf:"client_ca,path"`
+	ClientCA string `config:"client_ca,path"`
 	// ClientAuth controls whether this listener asks for a client certificate: none,
 	// requested or required (default "": use tls.client_auth).
-	ClientAuth string `koanf:"client_auth"`
+	ClientAuth string `config:"client_auth"`
 	// MaxConnections is the maximum number of open connections on this listener
 	// (default 0: only the top-level max_connections applies).
-	MaxConnections int `koanf:"max_connections,zero"`
+	MaxConnections int `config:"max_connections,zero"`
 	// ConnectionRate is the maximum number of connections accepted per second on this
 	// listener, with an equal burst size (default 0: unlimited). Further connections
 	// wait.
-	ConnectionRate float64 `koanf:"connection_rate"`
+	ConnectionRate float64 `config:"connection_rate"`
 	// ProxyProtocol configures the PROXY protocol on this listener.
-	ProxyProtocol ListenerProxyProtocolConfig `koanf:"proxy_protocol"`
+	ProxyProtocol ListenerProxyProtocolConfig `config:"proxy_protocol"`
 }
 
 // Default returns a listener's default settings.

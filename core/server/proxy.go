@@ -24,14 +24,14 @@ type ProxyProtocolConfig struct {
 	// connection limits and the audit log then use the client address in the header, so
 	// these hosts can claim any address. It applies to every Kafka listener without a
 	// list of its own.
-	Trusted []string `koanf:"trusted"`
+	Trusted []string `config:"trusted"`
 }
 
 // ListenerProxyProtocolConfig is the section "proxy_protocol" of one listener.
 type ListenerProxyProtocolConfig struct {
 	// Trusted lists the IP addresses and CIDR networks of proxies that may send a PROXY
 	// protocol header to this listener (default "": use proxy_protocol.trusted).
-	Trusted []string `koanf:"trusted"`
+	Trusted []string `config:"trusted"`
 }
 
 // identify finds the client of a connection from a trusted proxy, and then applies the limits

@@ -1,5 +1,5 @@
 // Package settings holds the parts of the gateway's configuration that handlers need, and the gateway's own
-// identity as a broker, [Node]. A koanf tag is the name of a field's key in its section of the configuration
+// identity as a broker, [Node]. A config tag is the name of a field's key in its section of the configuration
 // file. The gateway validates all values before a handler gets them.
 //
 // This package is for authors of handlers, whose constructors get these types from fx.
@@ -15,36 +15,36 @@ import (
 type Topics struct {
 	// AutoCreate lets a Metadata request create a topic that does not exist (default
 	// true).
-	AutoCreate bool `koanf:"auto_create"`
+	AutoCreate bool `config:"auto_create"`
 	// DefaultPartitions is the number of partitions for a topic that is created
 	// without a partition count (default 1).
-	DefaultPartitions int32 `koanf:"default_partitions"`
+	DefaultPartitions int32 `config:"default_partitions"`
 	// MaxNewPartitions is the maximum number of partitions that one CreateTopics,
 	// CreatePartitions or Metadata request may create (default 10000).
-	MaxNewPartitions int32 `koanf:"max_new_partitions"`
+	MaxNewPartitions int32 `config:"max_new_partitions"`
 	// DeleteEnable allows clients to delete topics with DeleteTopics (default true).
-	DeleteEnable bool `koanf:"delete_enable"`
+	DeleteEnable bool `config:"delete_enable"`
 	// AcceptAnyReplicationFactor accepts replication factors, replica assignments and
 	// min.insync.replicas that are meant for a larger Kafka cluster (default false).
 	// Topics still get only as many copies as the backend can store, so it adds no
 	// durability.
-	AcceptAnyReplicationFactor bool `koanf:"accept_any_replication_factor"`
+	AcceptAnyReplicationFactor bool `config:"accept_any_replication_factor"`
 }
 
 // Fetch is the section "fetch".
 type Fetch struct {
 	// MaxBytes caps the number of bytes that one Fetch request may ask for (default
 	// 55MiB).
-	MaxBytes int32 `koanf:"max_bytes"`
+	MaxBytes int32 `config:"max_bytes"`
 	// MaxWait caps the time that one Fetch request may wait for records (default 5m).
-	MaxWait time.Duration `koanf:"max_wait"`
+	MaxWait time.Duration `config:"max_wait"`
 }
 
 // Offsets is the section "offsets".
 type Offsets struct {
 	// MetadataMax is the maximum length of a committed offset's metadata, in UTF-16
 	// code units (default 4096; 0: only empty metadata is allowed).
-	MetadataMax int `koanf:"metadata_max,zero"`
+	MetadataMax int `config:"metadata_max,zero"`
 }
 
 // Describe holds the limit for DescribeTopicPartitions.

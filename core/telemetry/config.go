@@ -10,20 +10,20 @@ type Config struct {
 	// Metrics lists the metrics that clients are asked to push, as comma-separated
 	// name prefixes such as "org.apache.kafka.consumer." (default "": clients push no
 	// metrics; "*": all metrics).
-	Metrics string `koanf:"metrics"`
+	Metrics string `config:"metrics"`
 	// PushInterval is the interval at which clients push metrics (default 5m; minimum
 	// 100ms).
-	PushInterval time.Duration `koanf:"push_interval"`
+	PushInterval time.Duration `config:"push_interval"`
 	// MaxBytes is the maximum size of one push as sent, before decompression (default
 	// 1MiB). The decompressed size may be up to eight times this limit.
-	MaxBytes int32 `koanf:"max_bytes"`
+	MaxBytes int32 `config:"max_bytes"`
 	// MaxClients is the maximum number of clients tracked (default 1000). At the
 	// limit, a new client evicts the least recently seen client and its series.
-	MaxClients int `koanf:"max_clients"`
+	MaxClients int `config:"max_clients"`
 	// MaxClientSeries is the maximum number of series per client (default 200).
-	MaxClientSeries int `koanf:"max_client_series"`
+	MaxClientSeries int `config:"max_client_series"`
 	// MaxSeries is the maximum number of series across all clients (default 10000).
-	MaxSeries int `koanf:"max_series"`
+	MaxSeries int `config:"max_series"`
 }
 
 // DefaultConfig returns the configuration that asks for no metrics.

@@ -11,10 +11,10 @@ type Config struct {
 	// Endpoint is the URL of an OpenTelemetry collector that accepts OTLP over HTTP,
 	// such as http://127.0.0.1:4318 (default "": tracing is disabled). If the URL has
 	// no path, /v1/traces is used.
-	Endpoint string `koanf:"endpoint"`
+	Endpoint string `config:"endpoint"`
 	// SampleRatio is the fraction of requests that are traced, from 0 to 1 (default
 	// 0.01: one in a hundred).
-	SampleRatio float64 `koanf:"sample_ratio"`
+	SampleRatio float64 `config:"sample_ratio"`
 }
 
 // DefaultConfig returns the defaults.

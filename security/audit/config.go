@@ -10,14 +10,14 @@ type Config struct {
 	// Enabled logs administrative changes, failed authentications, denied operations and
 	// rejected connections under the logger name "audit" (default true). Metrics count the
 	// failures either way.
-	Enabled bool `koanf:"enabled"`
+	Enabled bool `config:"enabled"`
 	// RatePerSource is the maximum number of audit lines per minute for each event
 	// type from one IP address (default 10; 0: unlimited).
-	RatePerSource int `koanf:"rate_per_source,zero"`
+	RatePerSource int `config:"rate_per_source,zero"`
 	// Rate is the maximum number of audit lines per minute for each event type
 	// (default 120; 0: unlimited). The next line that is logged reports how many were
 	// suppressed.
-	Rate int `koanf:"rate,zero"`
+	Rate int `config:"rate,zero"`
 }
 
 // DefaultConfig returns the defaults.

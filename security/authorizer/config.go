@@ -17,27 +17,27 @@ type Config struct {
 	// Authorizer selects the authorizer (default none). "none" allows every operation.
 	// "acls" uses the ACLs managed with kafka-acls. "iggy" uses the permissions of the
 	// Iggy server's users.
-	Authorizer string `koanf:"authorizer"`
+	Authorizer string `config:"authorizer"`
 	// SuperUsers lists the principals that are allowed every operation regardless of
 	// the authorizer, such as User:admin (default "": none). An unauthenticated client
 	// is User:ANONYMOUS.
-	SuperUsers []string `koanf:"super_users"`
+	SuperUsers []string `config:"super_users"`
 	// CredentialReaders lists the principals that may read the SCRAM credentials of all
 	// users, over TLS or the loopback interface (default "": none). Name a replica's
 	// principal, such as User:replicator, so that the replica copies the users.
-	CredentialReaders []string `koanf:"credential_readers"`
+	CredentialReaders []string `config:"credential_readers"`
 	// AllowIfNoACL allows every operation on resources that have no ACLs, like Kafka's
 	// allow.everyone.if.no.acl.found (default false).
-	AllowIfNoACL bool `koanf:"allow_if_no_acl"`
+	AllowIfNoACL bool `config:"allow_if_no_acl"`
 	// MaxACLs is the maximum total number of ACL entries (default 10000).
-	MaxACLs int `koanf:"max_acls"`
+	MaxACLs int `config:"max_acls"`
 	// CacheTime is how long the iggy authorizer caches a user's permissions (default
 	// 10s; minimum 1s). A revoked permission stays in effect for up to this long.
 	// Other authorizers ignore this key.
-	CacheTime time.Duration `koanf:"cache_time"`
+	CacheTime time.Duration `config:"cache_time"`
 	// StaleTime is how long the iggy authorizer keeps using cached permissions while
 	// the Iggy server is unreachable (default 5m; minimum authorization.cache_time).
-	StaleTime time.Duration `koanf:"stale_time"`
+	StaleTime time.Duration `config:"stale_time"`
 }
 
 // DefaultConfig returns the defaults.

@@ -14,18 +14,18 @@ type Config struct {
 	// CacheTime is how long a password that the Iggy server accepted is cached
 	// (default 30s; 0: verify every authentication). An old password, or a deleted or
 	// inactive user, can still authenticate for up to this long.
-	CacheTime time.Duration `koanf:"cache_time,zero"`
+	CacheTime time.Duration `config:"cache_time,zero"`
 	// MaxLogins is the maximum number of concurrent password checks sent to the Iggy
 	// server (default 2). Each check briefly blocks the server.
-	MaxLogins int `koanf:"max_logins"`
+	MaxLogins int `config:"max_logins"`
 	// LoginRate is the maximum number of password checks sent to the Iggy server per
 	// second (default 10). A few further checks are queued; beyond that, clients must
 	// retry.
-	LoginRate int `koanf:"login_rate"`
+	LoginRate int `config:"login_rate"`
 	// Timeout is how long a client waits for the Iggy server to verify its password
 	// (default 5s). After the timeout, the connection is closed so that the client
 	// retries.
-	Timeout time.Duration `koanf:"timeout"`
+	Timeout time.Duration `config:"timeout"`
 }
 
 // DefaultConfig returns the defaults.

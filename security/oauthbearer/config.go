@@ -20,46 +20,46 @@ type Config struct {
 	// JWKS is the URL or file path of the JSON Web Key Set (RFC 7517) used to verify
 	// token signatures (default "": OAUTHBEARER is disabled). A URL must use HTTPS
 	// unless it points to the local machine.
-	JWKS string `koanf:"jwks,path"`
+	JWKS string `config:"jwks,path"`
 	// JWKSCA is a PEM file with the CA certificates to trust for the key set's URL
 	// (default "": the system's). It is reread for each request.
-	JWKSCA string `koanf:"jwks_ca,path"`
+	JWKSCA string `config:"jwks_ca,path"`
 	// JWKSTokenFile is a file with a bearer token for the key set's URL (default "":
 	// none). It is reread for each request.
-	JWKSTokenFile string `koanf:"jwks_token_file,path"`
+	JWKSTokenFile string `config:"jwks_token_file,path"`
 	// JWKSRefresh is the interval at which the key set is reloaded (default 1h). A
 	// file is also checked every 10s. A token with an unknown key ID triggers a reload
 	// of the file or URL, at most once every 10s.
-	JWKSRefresh time.Duration `koanf:"jwks_refresh"`
+	JWKSRefresh time.Duration `config:"jwks_refresh"`
 	// Issuer is the required value of a token's "iss" claim (default "": any issuer,
 	// which requires sasl.oauthbearer.allow_unverified_issuer).
-	Issuer string `koanf:"expected_issuer"`
+	Issuer string `config:"expected_issuer"`
 	// Audience lists the accepted audiences; a token's "aud" claim must contain at
 	// least one (default "": any audience, which requires
 	// sasl.oauthbearer.allow_unverified_audience).
-	Audience []string `koanf:"expected_audience"`
+	Audience []string `config:"expected_audience"`
 	// AllowUnverifiedIssuer accepts tokens from any issuer when
 	// sasl.oauthbearer.expected_issuer is not set (default false).
-	AllowUnverifiedIssuer bool `koanf:"allow_unverified_issuer"`
+	AllowUnverifiedIssuer bool `config:"allow_unverified_issuer"`
 	// AllowUnverifiedAudience accepts tokens for any audience when
 	// sasl.oauthbearer.expected_audience is not set (default false). One key set often
 	// serves many applications; the gateway then accepts their tokens too.
-	AllowUnverifiedAudience bool `koanf:"allow_unverified_audience"`
+	AllowUnverifiedAudience bool `config:"allow_unverified_audience"`
 	// Scope lists the scopes that a token must have; all are required (default "":
 	// none).
-	Scope []string `koanf:"required_scope"`
+	Scope []string `config:"required_scope"`
 	// Algorithms lists the accepted signature algorithms, chosen from RS256, RS384,
 	// RS512, PS256, PS384, PS512, ES256, ES384, ES512 and EdDSA (default RS256,
 	// ES256).
-	Algorithms []string `koanf:"algorithms"`
+	Algorithms []string `config:"algorithms"`
 	// ClockSkew is the allowed difference between the issuer's clock and the gateway's
 	// clock (default 30s; 0: no difference is allowed).
-	ClockSkew time.Duration `koanf:"clock_skew,zero"`
+	ClockSkew time.Duration `config:"clock_skew,zero"`
 	// PrincipalClaim is the claim that contains the user name (default sub).
-	PrincipalClaim string `koanf:"principal_claim"`
+	PrincipalClaim string `config:"principal_claim"`
 	// ScopeClaim is the claim that contains the scopes, as a list or a space-separated
 	// string (default scope).
-	ScopeClaim string `koanf:"scope_claim"`
+	ScopeClaim string `config:"scope_claim"`
 }
 
 // DefaultConfig returns the defaults.

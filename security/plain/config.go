@@ -6,7 +6,7 @@ type Config struct {
 	// checks them against the users' SCRAM credentials. "iggy" checks them against the
 	// Iggy server's users. "auto" means iggy if authorization.authorizer is iggy, and
 	// scram otherwise. A custom build can add other choices.
-	Passwords string `koanf:"passwords"`
+	Passwords string `config:"passwords"`
 }
 
 const (

@@ -20,37 +20,37 @@ type Config struct {
 	// Keeper selects the quota manager (default stored). "stored" enforces the quotas
 	// managed with kafka-configs and falls back to the values in this section. "none"
 	// disables all quotas.
-	Keeper string `koanf:"keeper"`
+	Keeper string `config:"keeper"`
 	// ProducerByteRate is the produce limit, in bytes per second, for each client that
 	// has no stored quota (default 0: unlimited). In this section, a client is a pair
 	// of user and client ID.
-	ProducerByteRate int64 `koanf:"producer_byte_rate,zero"`
+	ProducerByteRate int64 `config:"producer_byte_rate,zero"`
 	// ConsumerByteRate is the fetch limit, in bytes per second, for each client that
 	// has no stored quota (default 0: unlimited).
-	ConsumerByteRate int64 `koanf:"consumer_byte_rate,zero"`
+	ConsumerByteRate int64 `config:"consumer_byte_rate,zero"`
 	// RequestPercentage is the limit on request processing time, as a percentage of
 	// one CPU, for each client that has no stored quota (default 0: unlimited).
-	RequestPercentage float64 `koanf:"request_percentage"`
+	RequestPercentage float64 `config:"request_percentage"`
 	// ControllerMutationRate is the limit on partitions created or deleted per second
 	// for each client that has no stored quota (default 0: unlimited).
-	ControllerMutationRate float64 `koanf:"controller_mutation_rate"`
+	ControllerMutationRate float64 `config:"controller_mutation_rate"`
 	// ConnectionCreationRate is the limit on new connections per second for each IP
 	// address that has no stored quota (default 0: unlimited).
-	ConnectionCreationRate float64 `koanf:"connection_creation_rate"`
+	ConnectionCreationRate float64 `config:"connection_creation_rate"`
 	// Windows is the number of windows over which a client's usage is measured, like
 	// Kafka's quota.window.num (default 11).
-	Windows int `koanf:"windows"`
+	Windows int `config:"windows"`
 	// WindowSize is the length of each window, like Kafka's quota.window.size.seconds
 	// (default 1s).
-	WindowSize time.Duration `koanf:"window_size"`
+	WindowSize time.Duration `config:"window_size"`
 	// MaxAccounts is the maximum number of clients whose usage is tracked separately
 	// (default 100000). Each takes about 0.5 KiB of memory. At the limit, a user's new
 	// clients share their usage until other clients have been idle for all windows.
-	MaxAccounts int `koanf:"max_accounts"`
+	MaxAccounts int `config:"max_accounts"`
 	// MaxQuotas is the maximum number of entities that can have stored quotas: users,
 	// client IDs, pairs of both, IP addresses and their defaults (default 10000; 0:
 	// unlimited).
-	MaxQuotas int `koanf:"max_quotas,zero"`
+	MaxQuotas int `config:"max_quotas,zero"`
 }
 
 // DefaultConfig returns the defaults.

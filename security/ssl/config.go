@@ -19,30 +19,30 @@ type Config struct {
 	// listeners (default "": none). Put the listener's certificate first, followed by
 	// any intermediate certificates up to a CA that clients trust. This file and the
 	// other TLS files are reloaded when they change.
-	Certificate string `koanf:"certificate,path"`
+	Certificate string `config:"certificate,path"`
 	// Key is the PEM file with the certificate's unencrypted private key (default "":
 	// the key is in the certificate file).
-	Key string `koanf:"key,path"`
+	Key string `config:"key,path"`
 	// ClientCA is the PEM file with the CA certificates used to verify client
 	// certificates (default "": none).
-	ClientCA string `koanf:"client_ca,path"`
+	ClientCA string `config:"client_ca,path"`
 	// ClientAuth controls whether clients are asked for a certificate: none, requested
 	// or required (default none). A certificate that a client presents must always be
 	// valid.
-	ClientAuth string `koanf:"client_auth"`
+	ClientAuth string `config:"client_auth"`
 	// MinVersion is the minimum TLS version: TLSv1.2 or TLSv1.3 (default TLSv1.2).
-	MinVersion string `koanf:"min_version"`
+	MinVersion string `config:"min_version"`
 	// PrincipalMappingRules maps the subject of a client certificate to a user name,
 	// like Kafka's ssl.principal.mapping.rules (default DEFAULT: the full
 	// distinguished name, such as CN=alice,OU=dev,O=acme). The value is a
 	// comma-separated list of rules. Each is either DEFAULT or
 	// RULE:pattern/replacement/ with an optional L (lowercase) or U (uppercase)
 	// suffix.
-	PrincipalMappingRules string `koanf:"principal_mapping_rules"`
+	PrincipalMappingRules string `config:"principal_mapping_rules"`
 	// ExpiryWarning is how long before the certificate, or a CA in tls.client_ca,
 	// expires that the gateway starts logging a daily warning (default 336h; 0: never
 	// warn).
-	ExpiryWarning time.Duration `koanf:"expiry_warning,zero"`
+	ExpiryWarning time.Duration `config:"expiry_warning,zero"`
 }
 
 // DefaultConfig returns the defaults, which include no certificate.

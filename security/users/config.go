@@ -7,11 +7,11 @@ type Config struct {
 	// UsersFile is a file of SCRAM credentials, one per line, as printed by
 	// "kafka-gateway scram NAME" (default "": none). It is reloaded when it changes.
 	// Clients cannot alter the users in this file.
-	UsersFile string `koanf:"users_file,path"`
+	UsersFile string `config:"users_file,path"`
 	// MaxCredentials is the maximum number of SCRAM credentials that clients may store
 	// (default 100000; 0: unlimited). A user has at most one per mechanism. Each takes
 	// about 0.5 KiB plus the user name.
-	MaxCredentials int `koanf:"max_credentials,zero"`
+	MaxCredentials int `config:"max_credentials,zero"`
 }
 
 // DefaultConfig returns the defaults.

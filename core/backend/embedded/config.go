@@ -33,28 +33,28 @@ const (
 type Config struct {
 	// Dir is the data directory, which is created if it does not exist (default
 	// ./data).
-	Dir string `koanf:"dir,path"`
+	Dir string `config:"dir,path"`
 	// MustExist fails the start if storage.dir contains no store, as when its volume is
 	// not mounted (default false). With false, the gateway creates a store, and so
 	// starts a new cluster. With true, only the command "storage init" does that.
-	MustExist bool `koanf:"must_exist"`
+	MustExist bool `config:"must_exist"`
 	// Sync flushes every write to disk before acknowledging it, so that it survives a
 	// power failure (default true; false with dev). With false, acknowledged data survives
 	// a crash of the process and the operating system decides when to flush it, as with a
 	// Kafka broker. A store in memory ignores it.
-	Sync bool `koanf:"sync"`
+	Sync bool `config:"sync"`
 	// SizeLimit is the size of all topics together above which the oldest records are
 	// deleted early, as in 100GiB, or as a share of the volume, as in 80% (default "": no
 	// limit). It spares small and internal topics, mirrors, and topics whose records never
 	// expire. "doctor --storage.size_limit" shows which topics a limit would shorten.
-	SizeLimit string `koanf:"size_limit"`
+	SizeLimit string `config:"size_limit"`
 	// OpenFiles is the maximum number of segment files kept open (default 1000;
 	// minimum 16). It is lowered if the limit on open files (ulimit -n) is too low.
-	OpenFiles int `koanf:"open_files"`
+	OpenFiles int `config:"open_files"`
 	// RetentionInterval is the interval between scans for segments to delete under
 	// retention.ms or retention.bytes (default 5m; minimum 1s).
-	RetentionInterval time.Duration `koanf:"retention_interval"`
-	Compaction        Compaction    `koanf:"compaction"`
+	RetentionInterval time.Duration `config:"retention_interval"`
+	Compaction        Compaction    `config:"compaction"`
 }
 
 // DefaultConfig returns the defaults.
@@ -135,15 +135,15 @@ type Compaction struct {
 	// Interval is the interval between scans for partitions that are due for
 	// compaction under min.cleanable.dirty.ratio or max.compaction.lag.ms (default
 	// 15s; minimum 100ms).
-	Interval time.Duration `koanf:"interval"`
+	Interval time.Duration `config:"interval"`
 	// Memory is the maximum size of the table of record keys that one compaction pass
 	// builds, at 64 bytes per key (default 128MiB; minimum 64KiB). Keys that do not
 	// fit are left for the next pass. A batch that is larger than this after
 	// decompression stops compaction of its partition.
-	Memory int64 `koanf:"memory"`
+	Memory int64 `config:"memory"`
 	// Rate is the maximum number of bytes per second that compaction reads and writes,
 	// which leaves disk bandwidth for clients (default 64MiB; 0: unlimited).
-	Rate int64 `koanf:"rate_bytes,zero"`
+	Rate int64 `config:"rate_bytes,zero"`
 }
 
 const (

@@ -18,20 +18,20 @@ import (
 type Compaction struct {
 	// Interval is the interval between checks for partitions that are due for compaction
 	// or have segments to delete (default 15s; minimum 100ms).
-	Interval time.Duration `koanf:"interval"`
+	Interval time.Duration `config:"interval"`
 	// Memory is the maximum size of the table of record keys that one compaction pass
 	// builds, at 64 bytes per key (default 128MiB; minimum 64KiB). Keys that do not fit
 	// are left for the next pass. The lists of hidden offsets of all partitions may take
 	// another quarter of this.
-	Memory int64 `koanf:"memory"`
+	Memory int64 `config:"memory"`
 	// Rate is the maximum number of bytes per second that compaction reads from Iggy
 	// (default 64MiB; 0: unlimited).
-	Rate int64 `koanf:"rate_bytes,zero"`
+	Rate int64 `config:"rate_bytes,zero"`
 	// Rewrite says whether new compacted topics in the batch format get iggy.rewrite=true, which
 	// frees their disk space: auto, always or never (default auto: unless Iggy is a cluster, or
 	// release 0.5.0 or an earlier one has created the internal stream). The first such topic ends
 	// rollback to 0.5.0.
-	Rewrite string `koanf:"rewrite"`
+	Rewrite string `config:"rewrite"`
 }
 
 func defaultCompaction() Compaction {

@@ -125,8 +125,8 @@ func TestPluginTypesAreChecked(t *testing.T) {
 func TestPluginReusesAStructOfTheGateway(t *testing.T) {
 	t.Parallel()
 	_, err := NewPlugin("p", struct {
-		Limit int           `koanf:"limit,zero"`
-		Wait  time.Duration `koanf:"wait,zero"`
+		Limit int           `config:"limit,zero"`
+		Wait  time.Duration `config:"wait,zero"`
 	}{})
 	require.NoError(t, err)
 }

@@ -10,12 +10,12 @@ import (
 
 func TestEntriesWhoseNamesContainAKey(t *testing.T) {
 	type topic struct {
-		Name       string   `koanf:"name"`
-		Partitions int32    `koanf:"partitions,zero"`
-		Configs    []string `koanf:"configs"`
+		Name       string   `config:"name"`
+		Partitions int32    `config:"partitions,zero"`
+		Configs    []string `config:"configs"`
 	}
 	var c struct {
-		Topics map[string]topic `koanf:"topics"`
+		Topics map[string]topic `config:"topics"`
 	}
 	path := filepath.Join(t.TempDir(), "c.yaml")
 	require.NoError(t, os.WriteFile(path, []byte(`

@@ -1,7 +1,6 @@
 package config
 
 import (
-	"cmp"
 	"reflect"
 	"slices"
 	"strings"
@@ -12,8 +11,8 @@ const AnyName = "NAME"
 
 // Tree is the set of keys of some structs. Setting a key changes its struct.
 //
-// A field is a key if it has the tag `config:"name,option..."`, or the same under the name
-// koanf. A field that is a struct is a section, or with the option squash a part of the
+// A field is a key if it has the tag `config:"name,option..."`.
+// A field that is a struct is a section, or with the option squash a part of the
 // enclosing one. A map from strings to structs is a section of named entries. A new entry
 // has the value that its type's Default method returns, or else the zero value.
 type Tree struct {
@@ -130,7 +129,7 @@ func (w *walker) entries(m Key) {
 }
 
 func tagOf(field reflect.StructField) (name string, options []string) {
-	parts := strings.Split(cmp.Or(field.Tag.Get("config"), field.Tag.Get("koanf")), ",")
+	parts := strings.Split(field.Tag.Get("config"), ",")
 	return parts[0], parts[1:]
 }
 

@@ -19,20 +19,20 @@ import (
 type Config struct {
 	// Enabled makes this one of several active gateways that share the partitions of the
 	// same Iggy streams (default false). Each needs its own node_id and advertised address.
-	Enabled bool `koanf:"enabled"`
+	Enabled bool `config:"enabled"`
 	// SecretFile is the file with the secret by which the gateways authenticate each other
 	// (default "": none). It must be the same on all of them, and have at least 32 bytes.
-	SecretFile string `koanf:"secret_file,path"`
+	SecretFile string `config:"secret_file,path"`
 	// SecondSecretFile is the file with a secret that is accepted too, while a rolling restart
 	// replaces it with that of scale_out.secret_file (default "": none).
-	SecondSecretFile string `koanf:"second_secret_file,path"`
+	SecondSecretFile string `config:"second_secret_file,path"`
 	// Listen is the address to listen on for other gateways, as host:port (default "": the
 	// host of the first Kafka listener, and a free port). Its connections always use TLS.
-	Listen string `koanf:"listen"`
+	Listen string `config:"listen"`
 	// Advertise is the address that other gateways connect to, as host or host:port
 	// (default "": the address that is bound, or, if that is a wildcard address, its port and
 	// the advertised host of the first Kafka listener).
-	Advertise string `koanf:"advertise"`
+	Advertise string `config:"advertise"`
 }
 
 // ErrBackend means that the mode is enabled with a backend that gateways cannot share.

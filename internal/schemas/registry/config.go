@@ -47,16 +47,16 @@ type Config struct {
 	// Listen is the host:port of the built-in schema registry, such as 127.0.0.1:8081
 	// (default "": disabled). Port 0 picks a free port. If the gateway authenticates clients,
 	// the registry asks for the password or token of a Kafka user.
-	Listen string `koanf:"listen"`
+	Listen string `config:"listen"`
 	// Certificate is the PEM file with the certificate chain of the registry (default "":
 	// tls.certificate). With either, the registry serves HTTPS. It is reloaded when it changes.
-	Certificate string `koanf:"certificate,path"`
+	Certificate string `config:"certificate,path"`
 	// Key is the PEM file with the private key of registry.certificate (default "": the key
 	// is in the certificate's file).
-	Key string `koanf:"key,path"`
+	Key string `config:"key,path"`
 	// ReadOnly makes the registry serve the topic _schemas without ever writing to it, so that
 	// another registry can (default false: Kafka clients may not change that topic).
-	ReadOnly bool `koanf:"read_only"`
+	ReadOnly bool `config:"read_only"`
 }
 
 // Validate returns all configuration errors, each prefixed with its key, or nil.

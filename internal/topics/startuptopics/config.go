@@ -21,13 +21,13 @@ type Topic struct {
 	// Name is the name of a topic to create at startup, unless it exists (default "":
 	// NAME). A variable needs it for a name with a dot or a capital letter, and a flag
 	// for one with a dot.
-	Name string `koanf:"name"`
+	Name string `config:"name"`
 	// Partitions is the number of partitions that the topic is created with (default 0:
 	// topics.default_partitions).
-	Partitions int32 `koanf:"partitions,zero"`
+	Partitions int32 `config:"partitions,zero"`
 	// Configs are the configs that the topic is created with, as a YAML mapping or as
 	// name=value items (default "": none).
-	Configs []string `koanf:"configs"`
+	Configs []string `config:"configs"`
 }
 
 // wanted is a valid Topic.

@@ -18,47 +18,47 @@ type Config struct {
 	// Address is the host:port of the Iggy server's TCP listener (default
 	// 127.0.0.1:8090). For an Iggy 0.9 cluster, list several nodes, separated by commas.
 	// The gateway discovers the others.
-	Address string `koanf:"address"`
+	Address string `config:"address"`
 	// Username is the Iggy user that the gateway authenticates as (default iggy, the
 	// root user of a new Iggy server).
-	Username string `koanf:"username"`
+	Username string `config:"username"`
 	// Password is the password for iggy.username (default iggy). It is never logged or
 	// displayed.
-	Password string `koanf:"password"`
+	Password string `config:"password"`
 	// Token is a personal access token to use instead of the username and password
 	// (default "": none). It is never logged or displayed.
-	Token string `koanf:"token"`
-	TLS   TLS    `koanf:"tls"`
+	Token string `config:"token"`
+	TLS   TLS    `config:"tls"`
 	// Connections are the connections to the server, by what they carry.
-	Connections Connections `koanf:"connections"`
+	Connections Connections `config:"connections"`
 	// RequestTimeout is how long the Iggy server may take to respond to one request
 	// before the connection is closed (default 5s). It starts again whenever 128 KiB of the
 	// request or its response have moved. While the server responds on other connections, it
 	// grows by 4s per MiB sent, which buffers may still hold. It also grows by 40ms for each
 	// partition that the request, or a concurrent request, creates or deletes.
-	RequestTimeout time.Duration `koanf:"request_timeout"`
+	RequestTimeout time.Duration `config:"request_timeout"`
 	// ConnectTimeout is the timeout for connecting and authenticating to the Iggy
 	// server (default 5s). After a slow login with a password, the next one gets twice
 	// as long as that took, up to 30s.
-	ConnectTimeout time.Duration `koanf:"connect_timeout"`
+	ConnectTimeout time.Duration `config:"connect_timeout"`
 	// MaxBackoff is the maximum delay between connection attempts (default 1s).
-	MaxBackoff time.Duration `koanf:"max_backoff"`
+	MaxBackoff time.Duration `config:"max_backoff"`
 	// MaxReplyBytes is the maximum size of a response from the Iggy server (default
 	// 128MiB). It must be large enough for the largest message that Iggy can store.
-	MaxReplyBytes int64 `koanf:"max_reply_bytes"`
+	MaxReplyBytes int64 `config:"max_reply_bytes"`
 }
 
 // TLS is the section "iggy.tls".
 type TLS struct {
 	// Enabled encrypts connections to the Iggy server with TLS (default false:
 	// plaintext, suitable for loopback or a private network).
-	Enabled bool `koanf:"enabled"`
+	Enabled bool `config:"enabled"`
 	// CAFile is a PEM file with the CA certificates used to verify the Iggy server's
 	// certificate (default "": the operating system's CAs).
-	CAFile string `koanf:"ca_file,path"`
+	CAFile string `config:"ca_file,path"`
 	// ServerName is the host name that the Iggy server's certificate must match
 	// (default "": the host in iggy.address).
-	ServerName string `koanf:"server_name"`
+	ServerName string `config:"server_name"`
 }
 
 // Connections is the section "iggy.connections". Each connection has one
@@ -66,13 +66,13 @@ type TLS struct {
 type Connections struct {
 	// Send is the maximum number of connections used to write records (default 16). Four
 	// are always open, and the others are opened when requests have to wait.
-	Send int `koanf:"send"`
+	Send int `config:"send"`
 	// Poll is the maximum number of connections used to read records (default 16). Four
 	// are always open, and the others are opened when requests have to wait.
-	Poll int `koanf:"poll"`
+	Poll int `config:"poll"`
 	// Admin is the number of connections used for topic management and all other
 	// requests (default 2). Commits use a separate connection.
-	Admin int `koanf:"admin"`
+	Admin int `config:"admin"`
 }
 
 // DefaultConfig returns the defaults.
