@@ -150,25 +150,16 @@ func recordFlags(t *testing.T, p program, command ...string) (lines []string) {
 // Every command accepts its flags. TestSurface runs the commands.
 func TestFlags(t *testing.T) {
 	t.Parallel()
-	requireFlags(t, recordings(t, "surface")...)
+	eachRecording(t, "surface", requireFlags)
 }
 
-// requireFlags tries each line of the recordings once, because most lines are the same in several releases.
-func requireFlags(t *testing.T, dirs ...string) {
-	var lines []string
-	for _, dir := range dirs {
-		lines = append(lines, readLines(t, dir, flagsFile)...)
-	}
-	slices.Sort(lines)
-	refuses := map[string]bool{} // the commands that are known to refuse an unknown flag beside --help
-	for _, line := range slices.Compact(lines) {
-		command, _, _ := strings.Cut(line, ":")
+func requireFlags(t *testing.T, dir string) {
+	for _, line := range readLines(t, dir, flagsFile) {
 		args := strings.Fields(strings.Replace(line, ":", "", 1))
 		current().run(t, append(args, "-h", "--help")...)
-		if len(args) > 1 && !refuses[command] {
+		if len(args) > 1 {
 			r := current().try(t, append(args, "--no-such-flag", "--help")...)
 			require.Equal(t, 2, r.code, "%s: --help hides unknown flags, so this test proves nothing", line)
-			refuses[command] = true
 		}
 	}
 }

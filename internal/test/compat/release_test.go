@@ -4,6 +4,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -12,11 +13,15 @@ import (
 	"github.com/iggykafka/gateway/internal/test/releasetest"
 )
 
+// releasesFile has a line "VERSION COMMIT" for each release, the newest first.
+const releasesFile = "releases.txt"
+
 func TestAllNameTheSameRelease(t *testing.T) {
 	t.Parallel()
 	history := readFile(t, "../../../CHANGELOG.md") + readFile(t, "../../../docs/prereleases.md")
 	newest := regexp.MustCompile(`(?m)^## (\d.*)\n\nCommit (\w+)\.$`).FindStringSubmatch(history)
 	require.Equal(t, []string{release.Latest, releasetest.Latest}, newest[1:])
+	require.Equal(t, release.Latest+" "+releasetest.Latest, readLines(t, releasesFile)[0])
 	require.Contains(t, readFile(t, "../../../deploy/helm/kafka-gateway/Chart.yaml"), "version: "+release.Latest+"\nappVersion: "+release.Latest+"\n")
 	require.Contains(t, readFile(t, "../../../docs/upgrading.md"), "The newest release is "+release.Latest)
 	require.Contains(t, current().run(t, "version"), "kafka-gateway v"+release.Latest)
@@ -25,7 +30,8 @@ func TestAllNameTheSameRelease(t *testing.T) {
 // TestRecord passes although it skips the parts whose Iggy server is missing.
 func TestLatestRecordingIsWhole(t *testing.T) {
 	t.Parallel()
-	for _, commit := range releasetest.All {
+	for _, line := range readLines(t, releasesFile) {
+		_, commit, _ := strings.Cut(line, " ")
 		parts, err := os.ReadDir(filepath.Join("testdata", commit))
 		require.NoError(t, err, "the release is not recorded")
 		for _, part := range parts {

@@ -12,7 +12,7 @@ import (
 )
 
 // The working tree records a fixture, and the latest release must find the same in it.
-// A feature that ends the rollback needs a row in docs/upgrading.md, and a test in downgrade_test.go.
+// A feature that ends the rollback needs a step under "Going back" in the changelog, and a test of the refusal.
 func TestRollbackToLatestRelease(t *testing.T) {
 	t.Parallel()
 	old := program{path: releasetest.Build(t, releasetest.Latest)}

@@ -1,12 +1,7 @@
 package compat_test
 
-import "strings"
-
-// faultCommands adds, lists and clears rules that together have every field. Releases up to 1.0.0-rc.2 cannot.
+// faultCommands adds, lists and clears rules that together have every field.
 func (o *tour) faultCommands() {
-	if !strings.Contains(o.run(o.program, "help"), "faults") {
-		return
-	}
 	o.serve("--storage.backend=memory", "--faults")
 	admin := o.admins[len(o.admins)-1]
 	note := func(command string, args ...string) {
@@ -14,9 +9,7 @@ func (o *tour) faultCommands() {
 	}
 	note("faults add", "OffsetCommit", "--topic=orders", "--group=billing", "--client-id=shop", "--skip=1", "--times=1", "--error=NOT_COORDINATOR")
 	note("faults add", "Produce", "--delay=1s", "--close", "--after")
-	if strings.Contains(o.program.run(o.t, "faults", "add", "--help"), "--partition") {
-		note("faults add", "Fetch", "--topic=orders", "--partition=0", "--close")
-	}
+	note("faults add", "Fetch", "--topic=orders", "--partition=0", "--close")
 	note("faults list")
 	note("faults clear")
 }

@@ -2,23 +2,17 @@ package compat_test
 
 import (
 	"path/filepath"
-	"strings"
 
 	"github.com/iggykafka/gateway/internal/test/porttest"
 )
 
-// localCommands creates a store, waits for a gateway on it, and backs it up. Releases up to 0.6.0 can do none of that.
+// localCommands creates a store, waits for a gateway on it, and backs it up.
 func (o *tour) localCommands() {
-	if !strings.Contains(o.program.try(o.t, "storage", "--help").stdout, "init") {
-		return
-	}
 	storage := append(embeddedFlags(filepath.Join(shortTempDir(o.t), "data")), "--storage.must_exist")
 	o.run(o.program, "storage init", storage...)
 	admin := porttest.Address(o.t)
 	o.program.serve(o.t, append(storage, "--admin.listen="+admin)...)
 	o.run(o.program.withEnv("KAFKA_GATEWAY_ADMIN__LISTEN="+admin), "ready", "--wait", timeout.String())
-	if hasBackups(o.t, o.program) {
-		saved := o.run(o.program, "storage backup", append(storage, "-")...)
-		o.run(o.program.withStdin(saved), "storage restore", "-", "--storage.dir="+o.t.TempDir())
-	}
+	saved := o.run(o.program, "storage backup", append(storage, "-")...)
+	o.run(o.program.withStdin(saved), "storage restore", "-", "--storage.dir="+o.t.TempDir())
 }

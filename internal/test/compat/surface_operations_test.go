@@ -1,16 +1,11 @@
 package compat_test
 
 import (
-	"strings"
-
 	"github.com/stretchr/testify/require"
 )
 
-// operationCommands saves a connection, and checks the cluster with it. Releases up to 0.5.0 cannot.
+// operationCommands saves a connection, and checks the cluster with it.
 func (o *tour) operationCommands(address string) {
-	if !strings.Contains(o.run(o.program, "help"), "profiles") {
-		return
-	}
 	p := o.program.withEnv("XDG_CONFIG_HOME=" + o.t.TempDir())
 	run := func(command string, args ...string) {
 		o.noteJSON(command, o.run(p, command, append(args, "--json")...))

@@ -9,11 +9,8 @@ import (
 	"github.com/iggykafka/gateway/internal/test/porttest"
 )
 
-// schemaCommands uses the built-in schema registry, and copies it. Releases up to 0.6.0 have none.
+// schemaCommands uses the built-in schema registry, and copies it.
 func (o *tour) schemaCommands() {
-	if !strings.Contains(o.run(o.program, "help"), "\n  schemas ") {
-		return
-	}
 	serve := func() string {
 		address := porttest.Address(o.t)
 		o.program.serve(o.t, "--storage.backend=memory", "--registry.listen="+address)

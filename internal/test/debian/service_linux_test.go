@@ -7,6 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/iggykafka/gateway/internal/program/release"
 	"github.com/iggykafka/gateway/internal/test/releasetest"
 	"github.com/iggykafka/gateway/internal/test/repository"
 )
@@ -35,17 +36,17 @@ func TestServiceAndUpgrades(t *testing.T) {
 		repair  = "sudo sed -i '$d'" + config
 	)
 	s := newSite(t)
-	s.buildPackage(releasetest.Source(t, releasetest.V070), "0.7.0")
+	s.buildPackage(releasetest.Source(t, releasetest.Latest), release.Latest)
 	s.buildPackage(repository.Path("."), "1.2.3")
 	m := s.newMachine("kafka-1")
-	m.run(`sudo apt install ./kafka-gateway_0.7.0_amd64.deb
+	m.run(`sudo apt install ./kafka-gateway_` + release.Latest + `_amd64.deb
 		sudo cp /usr/bin/kafka-gateway /usr/local/bin/custom
 		sudo systemctl enable --now kafka-gateway
 		kafka-gateway ready --wait 2m
 		kafka-gateway topics create orders
 		echo teapot | kafka-gateway produce orders`)
 
-	t.Log("An upgrade with a bad configuration fails, and leaves the gateway running: first 0.7.0, and then this version.")
+	t.Log("An upgrade with a bad configuration fails, and leaves the gateway running: first the latest release, and then this version.")
 	for _, line := range []string{"lisen: typo", "admin: {certificate: /missing.crt}"} {
 		before := m.property("MainPID")
 		m.run("echo '" + line + "' | sudo tee -a" + config)
@@ -60,9 +61,9 @@ func TestServiceAndUpgrades(t *testing.T) {
 	before := m.property("MainPID")
 	m.run("sudo systemctl kill --kill-whom main --signal HUP kafka-gateway")
 	const rereads = "sudo journalctl -u kafka-gateway | grep -c rereading"
-	m.await(rereads, "2") // the last upgrade has reloaded too
+	m.await(rereads, "3") // each upgrade has reloaded too
 	m.run("sudo systemctl reload kafka-gateway")
-	m.await(rereads, "3")
+	m.await(rereads, "4")
 	require.Equal(t, before, m.property("MainPID"))
 
 	t.Log("A restart with a bad configuration fails, and the journal has the cause as an error.")
@@ -98,14 +99,12 @@ func TestServiceAndUpgrades(t *testing.T) {
 	m.override("/usr/bin/kafka-gateway --config" + config)
 	requireWaiting("exec", "start-post")
 
-	t.Log("A custom binary that is built on 0.7.0 starts, survives a reload, and returns after SIGHUP: from a drop-in, and in place of ours.")
+	t.Log("A custom binary that is built on the latest release starts, and survives a reload: from a drop-in, and in place of ours.")
 	requireWorking := func() {
 		m.run("sudo systemctl start kafka-gateway; kafka-gateway ready --wait 2m")
 		before := m.property("MainPID")
 		m.run("sudo systemctl reload kafka-gateway; kafka-gateway ready")
 		require.Equal(t, before, m.property("MainPID"))
-		m.run("sudo systemctl kill --kill-whom main --signal HUP kafka-gateway")
-		m.await("sudo systemctl show --value kafka-gateway --property NRestarts", "1")
 		m.awaitState("active")
 	}
 	m.run("echo 'storage: {backend: memory}' | sudo tee" + config)

@@ -1,6 +1,6 @@
 // Package kubernetes runs the manual's commands on a cluster, with mistakes and their corrections, while
 // "kafka-gateway rehearse" checks every record. It uses Helm, and rendered manifests as Argo CD does.
-// It also upgrades the charts of the latest release and of 0.8.0, and rolls back.
+// It also upgrades the chart of the latest release, and rolls back.
 //
 // "make test-kubernetes" needs bash, openssl, kubectl, Helm 4, the Git history, the free local port 9095,
 // and these variables:
@@ -8,7 +8,6 @@
 //	KAFKA_GATEWAY_TEST_KUBECONFIG     the file whose current context is the cluster; no other is ever used
 //	KAFKA_GATEWAY_TEST_IMAGE          the image of this checkout
 //	KAFKA_GATEWAY_TEST_RELEASE_IMAGE  the image of the latest release
-//	KAFKA_GATEWAY_TEST_0_8_0_IMAGE    the image of release 0.8.0
 //	KAFKA_GATEWAY_TEST_IGGY_IMAGE     an image of Iggy 0.9
 //	KAFKA_GATEWAY_TEST_STORAGE_CLASS  a class that allows expansion, and provides eight volumes of 1Gi
 //

@@ -10,16 +10,11 @@ import (
 	"github.com/iggykafka/gateway/internal/test/releasetest"
 )
 
+// The test begins with the chart of the latest release. The certificate has only the names that a chart advertises
+// without scaleOut.stableNames.
 func TestUpgradeAndRollback(t *testing.T) {
 	t.Parallel()
-	t.Run("latest", func(t *testing.T) { upgradeAndRollBack(t, releasetest.Latest, setting(t, "RELEASE_IMAGE")) })
-	t.Run("0.8.0", func(t *testing.T) { upgradeAndRollBack(t, releasetest.V080, setting(t, "0_8_0_IMAGE")) })
-}
-
-// upgradeAndRollBack begins with the chart of a commit. The certificate has only the names that a chart advertises
-// without scaleOut.stableNames, which that of 0.8.0 lacks.
-func upgradeAndRollBack(t *testing.T, commit, image string) {
-	t.Parallel()
+	image := setting(t, "RELEASE_IMAGE")
 	const (
 		tls      = " -f deploy/production/secure-values.yaml"
 		embedded = " -f released/production/volume-values.yaml --set embedded.storageClassName=$class,embedded.size=$size,embedded.createStore=true"
@@ -37,7 +32,7 @@ func upgradeAndRollBack(t *testing.T, commit, image string) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			o := newOperator(t)
-			o.run("cp -R '" + releasetest.Source(t, commit, "deploy") + "/deploy' released")
+			o.run("cp -R '" + releasetest.Source(t, releasetest.Latest, "deploy") + "/deploy' released")
 			o.lowerRequests("released")
 			o.run("rm kafka/tls.crt; deploy/production/credentials.sh --names kafka {,kafka-0.,kafka-1.}kafka.$domain")
 			o.follow("secret kafka-tls")
