@@ -16,22 +16,16 @@ fail() {
 	exit 1
 }
 
-# notes ENTRY prints an entry of the changelog, or of the page about the prereleases before it.
-# The entry Unreleased may also have a heading such as "1.2.3 (unreleased)". All links are printed relative to the root.
+# notes ENTRY prints an entry of the changelog.
+# The entry Unreleased may also have a heading such as "1.2.3 (unreleased)".
 notes() {
 	awk -v entry="$1" '
-		FNR == 1 { inside = 0 }
 		/^## / {
 			name = ($3 == "(unreleased)") ? "Unreleased" : $2
 			inside = name == entry
 			next
 		}
-		FILENAME ~ /^docs/ {
-			gsub(/\]\(#/, "](prereleases.md#")
-			gsub(/\]\(/, "](docs/")
-			gsub(/\(docs\/\.\.\//, "(")
-		}
-		inside' CHANGELOG.md docs/prereleases.md
+		inside' CHANGELOG.md
 }
 
 [[ $# -eq 2 && $1 =~ ^(build|push|announce)$ ]] || fail "usage: $0 build|push|announce TAG"
@@ -93,7 +87,7 @@ push() {
 
 announce() {
 	notes "$entry" |
-		sed -E "s|\]\(([^):]+)\)|]($home/blob/$tag/\1)|g" |
+		sed -E "s|\]\(#|](CHANGELOG.md#|g; s|\]\(([^):]+)\)|]($home/blob/$tag/\1)|g" |
 		gh release create "$tag" --repo "$GITHUB_REPOSITORY" --verify-tag --title "$version" --latest=$latest --prerelease=$prerelease --notes-file - \
 			"$dist/kafka-gateway_${version}_"* "$dist/$chart" "$dist/SHA256SUMS"
 }

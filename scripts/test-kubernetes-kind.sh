@@ -12,7 +12,7 @@ trap 'kind delete cluster; rm -rf "$work"' EXIT
 export KAFKA_GATEWAY_TEST_KUBECONFIG=$KUBECONFIG KAFKA_GATEWAY_TEST_STORAGE_CLASS=standard KAFKA_GATEWAY_TEST_IGGY_IMAGE=apache/iggy:0.9.0
 export KAFKA_GATEWAY_TEST_IMAGE=localhost/kafka-gateway:test KAFKA_GATEWAY_TEST_RELEASE_IMAGE=localhost/kafka-gateway:release
 
-release=$(sed -n '/^Commit [0-9a-f]*\.$/{s/^Commit //;s/\.$//p;q;}' CHANGELOG.md docs/prereleases.md)
+release=$(sed -n '/^Commit [0-9a-f]*\.$/{s/^Commit //;s/\.$//p;q;}' CHANGELOG.md)
 docker build -f deploy/Dockerfile -t $KAFKA_GATEWAY_TEST_IMAGE .
 git archive "$release" | docker build -f deploy/Dockerfile -t $KAFKA_GATEWAY_TEST_RELEASE_IMAGE -
 kind create cluster --wait 5m

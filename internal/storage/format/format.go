@@ -77,7 +77,7 @@ var prefix = regexp.MustCompile(`^v([0-9]{1,9}):`)
 
 // textPrefix is the marker of text values, such as "v2:". Version 1 has none.
 //
-// A JSON field would not do: the first release ignores unknown fields and would
+// A JSON field would not do: a decoder that ignores unknown fields would
 // misread the value, whereas it cannot parse a value with the prefix.
 func textPrefix(value []byte) int {
 	match := prefix.FindSubmatch(value)

@@ -1,14 +1,12 @@
 package format
 
-// The formats of compaction and retention on Iggy. A release that does not know their
-// journal keys ignores them, and shows the records that they would hide.
+// The formats of compaction and retention on Iggy.
 var (
 	CompactionState = Format{"compaction state", 1, firstByte}
 	RetentionMarker = Format{"retention marker", 1, firstByte}
 )
 
-// The formats with which the gateway tracks a partition while native Iggy clients change it. Release 0.4.0 ignores
-// them.
+// The formats with which the gateway tracks a partition while native Iggy clients change it.
 var (
 	Lineage        = Format{"partition lineage", 1, textPrefix}
 	DeferredMarker = Format{"deferred transaction marker", 1, textPrefix}
@@ -32,15 +30,14 @@ var (
 // only with journal record version 4.
 var BatchEnd = Format{"batch checkpoint", 1, textPrefix}
 
-// The formats of what a partition knows about records that it no longer has. Releases up to 0.5.0
-// ignore them.
+// The formats of what a partition knows about records that it no longer has.
 var (
 	LostMarkers   = Format{"outcomes of transactions at a loss", 1, textPrefix}
 	Holes         = Format{"unreadable messages", 1, textPrefix}
 	SavedProducer = Format{"saved producer", 1, textPrefix}
 )
 
-// Cleanup is the format of a partition's pin and compaction status. Releases up to 0.5.0 ignore it.
+// Cleanup is the format of a partition's pin and compaction status.
 var Cleanup = Format{"cleanup status", 1, textPrefix}
 
 // Base is the format of the journal's value that names a partition's base, and BaseMessage that of the

@@ -18,8 +18,7 @@ const releasesFile = "releases.txt"
 
 func TestAllNameTheSameRelease(t *testing.T) {
 	t.Parallel()
-	history := readFile(t, "../../../CHANGELOG.md") + readFile(t, "../../../docs/prereleases.md")
-	newest := regexp.MustCompile(`(?m)^## (\d.*)\n\nCommit (\w+)\.$`).FindStringSubmatch(history)
+	newest := regexp.MustCompile(`(?m)^## (\d.*)\n\nCommit (\w+)\.$`).FindStringSubmatch(readFile(t, "../../../CHANGELOG.md"))
 	require.Equal(t, []string{release.Latest, releasetest.Latest}, newest[1:])
 	require.Equal(t, release.Latest+" "+releasetest.Latest, readLines(t, releasesFile)[0])
 	require.Contains(t, readFile(t, "../../../deploy/helm/kafka-gateway/Chart.yaml"), "version: "+release.Latest+"\nappVersion: "+release.Latest+"\n")

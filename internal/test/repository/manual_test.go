@@ -65,8 +65,8 @@ func TestManualLinksIntoInternalOnlyForSourceFiles(t *testing.T) {
 // The manual describes the present. Only the changelog and the steps for upgrades name releases.
 func TestPagesNameNoRelease(t *testing.T) {
 	var releases []string // the newest first
-	for _, found := range releaseHeading.FindAllStringSubmatch(Read(t, "CHANGELOG.md")+Read(t, Prereleases), -1) {
-		releases = append(releases, found[1])
+	for line := range strings.Lines(Read(t, "internal/test/compat/releases.txt")) {
+		releases = append(releases, strings.Fields(line)[0])
 	}
 	require.NotEmpty(t, releases)
 
@@ -75,7 +75,7 @@ func TestPagesNameNoRelease(t *testing.T) {
 	for _, page := range append(ManualPages(t), others...) {
 		forbidden := releases
 		switch page {
-		case "docs/upgrading.md", Prereleases:
+		case "docs/upgrading.md":
 			continue
 		case "docs/performance.md":
 			forbidden = releases[1:] // it says which release was measured
@@ -109,8 +109,6 @@ func TestWhatNamesARelease(t *testing.T) {
 }
 
 var (
-	// releaseHeading does not match a version that is marked as unreleased.
-	releaseHeading = regexp.MustCompile(`(?m)^## (\d+\.\d+\.\d+(?:-[a-z]+\.\d+)?)$`)
 	// versionMention matches a version, and the word directly before it if there is one.
 	versionMention = regexp.MustCompile("(?:([A-Za-z][\\w-]*)[\\s:`]+)?\\bv?(\\d+(?:\\.\\d+)+(?:-[a-z]+\\.\\d+)?)")
 

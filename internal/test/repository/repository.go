@@ -18,9 +18,6 @@ import (
 // to it instead: go test would miss the change, and reuse its cached result after a file is edited.
 const root = "../../.."
 
-// Prereleases is the page that has the versions before the changelog's first, with their commits and upgrade steps.
-const Prereleases = "docs/prereleases.md"
-
 // Path returns the path of a file that is named from the module's root. It leaves an absolute path as it is.
 func Path(file string) string {
 	if filepath.IsAbs(file) {

@@ -16,7 +16,7 @@ import (
 func TestIggyWorkflowSetsNoVariableOfTheServer(t *testing.T) {
 	workflow := repository.Read(t, ".github/workflows/iggy.yml")
 	command := regexp.MustCompile(`make test-iggy-images.*`).FindString(workflow)
-	c := newCheckout(t, "Makefile", "CHANGELOG.md", repository.Prereleases)
+	c := newCheckout(t, "Makefile", "CHANGELOG.md")
 	c.fake("go", "")
 	c.write("scripts/test-iggy-images.sh", "#!/bin/sh\n(echo $*; env | grep ^IGGY_) >~/calls")
 	c.run(0, strings.ReplaceAll(command, "${{ matrix.iggy }}", "0.10.1"))
@@ -31,17 +31,16 @@ func TestMakefileFindsTheLatestRelease(t *testing.T) {
 	c := newCheckout(t, "Makefile")
 	c.fake("go", "")
 	c.write("check.mk", "check:\n\t@echo $(RELEASE)\n")
-	c.write(repository.Prereleases, "## 1.0.0-rc.2\n\nCommit bbb.\n## 1.0.0-rc.1\n\nCommit aaa.\n")
 	const check = "make --no-print-directory -f Makefile -f check.mk check"
 
-	c.write("CHANGELOG.md", "## 1.0.0 (unreleased)\n")
+	c.write("CHANGELOG.md", "## 1.0.0 (unreleased)\n## 1.0.0-rc.2\n\nCommit bbb.\n")
 	require.Equal(t, "bbb\n", c.run(0, check))
-	c.write("CHANGELOG.md", "## 1.0.0\n\nCommit ccc.\n")
+	c.write("CHANGELOG.md", "## 1.0.0\n\nCommit ccc.\n## 1.0.0-rc.2\n\nCommit bbb.\n")
 	require.Equal(t, "ccc\n", c.run(0, check))
 }
 
 func TestCIPrintsTheResultsOfGoTest(t *testing.T) {
-	c := newCheckout(t, "Makefile", "CHANGELOG.md", repository.Prereleases, ".ci/run")
+	c := newCheckout(t, "Makefile", "CHANGELOG.md", ".ci/run")
 	c.fake("go", `case $1 in run) echo ./selected ;; test) printf 'ok  \texample\n'; exit ${FAILURES:-0} ;; esac`)
 	out := c.run(0, ".ci/run test")
 	require.Regexp(t, `(?s)\nok  \texample\n.*\nAll tests passed`, out)
@@ -50,7 +49,7 @@ func TestCIPrintsTheResultsOfGoTest(t *testing.T) {
 }
 
 func TestCacheRepeatsNoPassThatDependsOnAProgram(t *testing.T) {
-	c := newCheckout(t, "Makefile", "CHANGELOG.md", repository.Prereleases)
+	c := newCheckout(t, "Makefile", "CHANGELOG.md")
 	c.write("check.mk", "check:\n\t$(TEST) ./...\n")
 	c.write("go.mod", "module example\n")
 	c.write("plain/a_test.go", `package plain; import "testing"; func Test(*testing.T) {}`)

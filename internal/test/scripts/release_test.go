@@ -8,7 +8,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/iggykafka/gateway/internal/program/release"
-	"github.com/iggykafka/gateway/internal/test/repository"
 )
 
 const releaseScript = "GITHUB_REPOSITORY=Example/gateway GH_TOKEN=secret scripts/release.sh "
@@ -25,7 +24,6 @@ func newRelease(t *testing.T) checkout {
 	c := newCheckout(t, "scripts/release.sh", releaseFile, "deploy/helm/kafka-gateway/values.yaml")
 	c.write(releaseFile, strings.Replace(c.read(releaseFile), release.Latest, recorded, 1))
 	c.write("CHANGELOG.md", "## Unreleased\n\n"+latestEntry+"## 0.1.0\nOld\n")
-	c.write(repository.Prereleases, "# Prereleases\n## 0.1.0-rc.1\nCommit 0a0a0a.\n")
 	c.write("internal/test/compat/testdata/abc123/surface/keys.txt", "")
 	c.write("scripts/dist.sh", "#!/bin/sh\nmkdir dist; cd dist; touch kafka-gateway_${VERSION}_amd64.deb; shasum -a 256 *.deb >SHA256SUMS")
 	c.fake("helm", `if [ $1 = package ]; then cp $2/values.yaml dist/kafka-gateway-$4.tgz; else note helm "$@"; fi`)
@@ -80,14 +78,13 @@ func TestRecordedPrereleaseHasItsOwnNotes(t *testing.T) {
 	require.Equal(t, "Commit abc123.\n", c.read("../notes"))
 }
 
-func TestLinksOfThePageAboutPrereleasesWorkInTheNotes(t *testing.T) {
+func TestLinksWorkInTheNotes(t *testing.T) {
 	c := newRelease(t)
 	c.write(releaseFile, `const Latest = "2.0.0-rc.1"`)
-	c.write("CHANGELOG.md", "## Unreleased\n")
-	c.write(repository.Prereleases, "## 2.0.0-rc.1\nCommit abc123.\n[a](cli.md) [b](#repair) [c](../plugin/module.go)\n")
+	c.write("CHANGELOG.md", "## Unreleased\n## 2.0.0-rc.1\nCommit abc123.\n[a](docs/cli.md) [b](#repair) [c](plugin/module.go)\n")
 	c.publish("2.0.0-rc.1")
 	const tree = "https://github.com/Example/gateway/blob/v2.0.0-rc.1/"
-	want := "Commit abc123.\n[a](" + tree + "docs/cli.md) [b](" + tree + "docs/prereleases.md#repair) [c](" + tree + "plugin/module.go)\n"
+	want := "Commit abc123.\n[a](" + tree + "docs/cli.md) [b](" + tree + "CHANGELOG.md#repair) [c](" + tree + "plugin/module.go)\n"
 	require.Equal(t, want, c.read("../notes"))
 }
 

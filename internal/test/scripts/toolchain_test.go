@@ -27,7 +27,7 @@ func fallbackGo(t *testing.T) string {
 }
 
 func TestMakeChoosesASupportedGo(t *testing.T) {
-	c := newCheckout(t, "Makefile", "CHANGELOG.md", repository.Prereleases)
+	c := newCheckout(t, "Makefile", "CHANGELOG.md")
 	c.fake("go", switchingGo)
 	fallback := fallbackGo(t)
 	for _, test := range []struct {
@@ -52,7 +52,7 @@ func TestMakeChoosesASupportedGo(t *testing.T) {
 }
 
 func TestMakeStopsIfItCannotDownloadGo(t *testing.T) {
-	c := newCheckout(t, "Makefile", "CHANGELOG.md", repository.Prereleases)
+	c := newCheckout(t, "Makefile", "CHANGELOG.md")
 	c.fake("go", switchingGo)
 	require.Contains(t, c.run(2, "INSTALLED=go1.28.0 OFFLINE=1 make build"), "install Go 1.26 or 1.27")
 	require.Empty(t, c.calls())
