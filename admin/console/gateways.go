@@ -125,7 +125,7 @@ func (d deployment) fromPeers(ctx context.Context, ask func(context.Context) err
 	return false, err
 }
 
-// adminURL asks another gateway for the URL of its admin listener. Gateways of earlier releases return an error.
+// adminURL asks another gateway for the URL of its admin listener.
 const adminURL peer.Method[struct{}, string] = "console.URL"
 
 // linkTimeout is how long a page waits for what it needs only for a link.

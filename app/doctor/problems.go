@@ -17,7 +17,7 @@ import (
 var problemsNotChecked = found("problems", Note, "it was not checked whether partitions take and serve records", "authenticate as a user who may DESCRIBE the cluster")
 
 // problems asks each broker for the problems that it knows of, such as partitions that cannot be served, and reports
-// each as a failure. Kafka and earlier releases of the gateway have no such list, and cause no finding.
+// each as a failure. Kafka has no such list, and causes no finding.
 func (s Setup) problems(ctx context.Context, client *kgo.Client, brokers []kmsg.MetadataResponseBroker) []Finding {
 	if s.wouldBeDenied() {
 		return []Finding{problemsNotChecked}

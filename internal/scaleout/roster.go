@@ -17,7 +17,7 @@ import (
 // registers itself when it starts, and stays registered until an operator removes it, as a Kafka
 // broker does. A membership therefore also knows the gateways that are down.
 //
-// A registration is a backend.Entries value, which a controller of release 0.5.0 stores too.
+// A registration is a backend.Entries value.
 
 // registration is stored as JSON, under the node ID.
 type registration struct {

@@ -16,9 +16,7 @@ import (
 
 const (
 	remoteFetch peer.Method[request, response] = "console.Fetch"
-	// remoteUserFetch fetches as an authenticated user. It is a separate method, so that a gateway of an earlier
-	// release returns an error. If the user were a new field of remoteFetch, that gateway would ignore it, and
-	// filter the records as for an anonymous consumer.
+	// remoteUserFetch fetches as an authenticated user. remoteFetch filters the records as for an anonymous consumer.
 	remoteUserFetch peer.Method[userRequest, response] = "console.FetchAsUser"
 )
 

@@ -58,7 +58,7 @@ type (
 	}
 )
 
-// remoteRequest has another gateway dispatch a request. Gateways of earlier releases return an error.
+// remoteRequest has another gateway dispatch a request.
 const remoteRequest peer.Method[request, response] = "console.Request"
 
 // Join connects the client to the other active gateways. It then sends the requests of a [ToLeaderOf] context to the
@@ -93,7 +93,7 @@ func (c *Client) Request(ctx context.Context, req kmsg.Request) (kmsg.Response, 
 	if p, ok := ctx.Value(partitionKey{}).(backend.Partition); ok && c.leaders != nil {
 		var err error
 		if got, err = scaleout.ToLeader(ctx, *c.leaders, p, remoteRequest, sent); err != nil {
-			return nil, fmt.Errorf("the partition's leader is unavailable, or runs an earlier release: %w", err)
+			return nil, fmt.Errorf("the partition's leader is unavailable: %w", err)
 		}
 	} else {
 		got = c.serve(ctx, sent)

@@ -11,7 +11,7 @@ import (
 
 // A coordinator that does not persist groups leaves the saved ones as they are, while their members get new IDs. If
 // they were loaded again, a running static member would be fenced by its own former ID, and the other members would
-// wait for the sessions of theirs to end. Such a coordinator deletes the time of the switch, also in earlier releases,
+// wait for the sessions of theirs to end. Such a coordinator deletes the time of the switch,
 // but not the entry groupsSaved. So the saved groups are outdated if the store has that entry and no time.
 
 // groupsSaved names the entry which says that a persistent coordinator has run, and has stored the time of its switch.

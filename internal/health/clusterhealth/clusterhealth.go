@@ -1,7 +1,7 @@
 // Package clusterhealth examines a cluster as an ordinary Kafka client, and changes nothing.
 //
 // It presents the problems that the gateways list (see package problem), and adds what a client can find out by
-// itself. Kafka and earlier releases list no problems, so for them the report has only the client's own findings.
+// itself. Kafka lists no problems, so for it the report has only the client's own findings.
 //
 // A check is OK only if it has seen everything that it covers. If a refused permission or a timeout hides a part, the
 // result is Unknown, which is not healthy.

@@ -14,7 +14,7 @@ import (
 const commitsPartition = topicname.ConsumerOffsets + "/0"
 
 // listProblems adds the problems that a gateway lists to the findings, and notes which subjects they explain. listed
-// is false for Kafka and for an earlier release, which keep no such list.
+// is false for Kafka, which keeps no such list.
 func (e *examination) listProblems(ctx context.Context, gateway kmsg.Requestor) (listed bool, err error) {
 	problems, listed, err := problem.Ask(ctx, gateway)
 	e.mu.Lock()

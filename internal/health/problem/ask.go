@@ -12,7 +12,7 @@ import (
 )
 
 // tag is the tagged field of DescribeCluster that asks for a gateway's problems, and that has them
-// as JSON in the response. Kafka and earlier releases ignore it.
+// as JSON in the response. Kafka ignores it.
 const tag = 20001
 
 // The values of that field in a request. A release that does not know onlyStarts lists all its problems.
@@ -40,8 +40,8 @@ func AddTo(resp *kmsg.DescribeClusterResponse, problems []Problem) error {
 	return err
 }
 
-// Ask returns the problems of one broker. listed is false if it keeps no list, as Kafka and earlier
-// releases do not. The client needs DESCRIBE on the cluster.
+// Ask returns the problems of one broker. listed is false if it keeps no list, as Kafka does not.
+// The client needs DESCRIBE on the cluster.
 func Ask(ctx context.Context, broker kmsg.Requestor) (problems []Problem, listed bool, err error) {
 	return ask(ctx, broker, allProblems)
 }

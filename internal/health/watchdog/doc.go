@@ -24,6 +24,6 @@
 // process is frozen does not count.
 //
 // A probe stores no record, so a partition whose writes Iggy has failed stays listed until a producer
-// succeeds. A Kafka broker or a gateway of 0.6.0 reports no problems, so there the command
+// succeeds. A Kafka broker reports no problems, so there the command
 // cluster health does not see a full disk.
 package watchdog

@@ -102,7 +102,7 @@ func (g *gateways) problemsOf(ctx context.Context, id int32) []problem.Problem {
 	}
 	cause := problem.Cause{Kind: problem.Unknown, Message: "does not respond, so its problems are unknown"}
 	if errors.Is(err, peer.ErrNotServed) {
-		cause.Message = "lists no problems, because it runs an earlier release or is restarting"
+		cause.Message = "lists no problems, because it is restarting"
 	}
 	return []problem.Problem{{Cause: cause, Gateway: id}}
 }

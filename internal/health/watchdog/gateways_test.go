@@ -106,7 +106,7 @@ func TestSeveralGateways(t *testing.T) {
 		c.after(func() { c.membership.Gateways = []backend.Gateway{{ID: 7}, {ID: 18}} })
 		s.expect(silent)
 	})
-	for want, err := range map[string]error{"of peer8": nil, "does not respond": errStrange, "earlier release": peer.ErrNotServed} {
+	for want, err := range map[string]error{"of peer8": nil, "does not respond": errStrange, "is restarting": peer.ErrNotServed} {
 		runCluster(t, "the list of another: "+want, func(s scene, c *cluster) {
 			c.after(func() { c.peerErr, c.leader = err, backend.NoGateway })
 			all := s.ClusterProblems(s.t.Context())

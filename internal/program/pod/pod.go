@@ -10,8 +10,7 @@ import (
 )
 
 const (
-	// IPVariable is set by the chart, to the pod's address. It is no configuration key, because the chart also runs the
-	// images of earlier releases, which refuse a key that they do not know.
+	// IPVariable is set by the chart, to the pod's address.
 	IPVariable = "GATEWAY_POD_IP"
 	// Notice is the time for three of the chart's readiness probes, and for the nodes to update their routes.
 	Notice = 6 * time.Second

@@ -1,8 +1,8 @@
 // Package replicastatus is what a gateway with replica.source reports about its copy, and how a
 // Kafka client asks for that.
 //
-// The status travels as JSON in a tagged field of DescribeCluster, which Kafka and earlier releases
-// ignore. The client needs DESCRIBE on the cluster.
+// The status travels as JSON in a tagged field of DescribeCluster, which Kafka ignores.
+// The client needs DESCRIBE on the cluster.
 package replicastatus
 
 import (

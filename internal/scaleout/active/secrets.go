@@ -34,7 +34,7 @@ func (s *Secrets) load(c Config) ([][]byte, error) {
 }
 
 // secrets reads the files. A secret is a whole file, which may have several lines, without its final line ends.
-// Trailing spaces and tabs are part of the secret, as they are for release 0.3.0, but the secret without them is
+// Trailing spaces and tabs are part of the secret, but the secret without them is
 // accepted too. blanks has a warning for each file that ends in more white space than one line end.
 func (c Config) secrets() (secrets [][]byte, blanks []string, err error) {
 	read := func(key, path string) error {

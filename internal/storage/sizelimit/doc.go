@@ -26,7 +26,7 @@
 //
 // A file can only be deleted whole, so the plan keeps segments small. A segment may be large anyway, because it was
 // written before the limit was set. It is then cut: the records that stay are copied into small segments, so that they
-// need not be copied again. Punching a hole would need no copy, but earlier releases would take the hole for damage.
+// need not be copied again. Punching a hole would need no copy, but the format of a segment has no holes.
 //
 // If the volume has no room for any such copy, one partition loses more than rule 3 says, which makes room for the
 // others. The other rules hold even then.

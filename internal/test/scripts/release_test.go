@@ -23,7 +23,7 @@ const latestEntry = "## " + recorded + "\nCommit abc123.\n[Page](README.md#insta
 func newRelease(t *testing.T) checkout {
 	c := newCheckout(t, "scripts/release.sh", releaseFile, "deploy/helm/kafka-gateway/values.yaml")
 	c.write(releaseFile, strings.Replace(c.read(releaseFile), release.Latest, recorded, 1))
-	c.write("CHANGELOG.md", "## Unreleased\n\n"+latestEntry+"## 0.1.0\nOld\n")
+	c.write("CHANGELOG.md", "## Unreleased\n\n"+latestEntry+"## 0.1.0\nOld\n## 0.1.0-rc.1\nCommit 0a0a0a.\n")
 	c.write("internal/test/compat/testdata/abc123/surface/keys.txt", "")
 	c.write("scripts/dist.sh", "#!/bin/sh\nmkdir dist; cd dist; touch kafka-gateway_${VERSION}_amd64.deb; shasum -a 256 *.deb >SHA256SUMS")
 	c.fake("helm", `if [ $1 = package ]; then cp $2/values.yaml dist/kafka-gateway-$4.tgz; else note helm "$@"; fi`)

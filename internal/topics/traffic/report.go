@@ -110,7 +110,7 @@ func (m *Meter) own(q Query) *Report {
 	return r
 }
 
-// remoteShare asks another gateway for its own traffic. Earlier releases do not serve this call.
+// remoteShare asks another gateway for its own traffic.
 const remoteShare peer.Method[Query, Report] = "traffic.Share"
 
 // Serve lets other gateways include this one in their reports.

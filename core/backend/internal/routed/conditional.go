@@ -7,8 +7,7 @@ import (
 	"github.com/iggykafka/gateway/internal/storage"
 )
 
-// appendIfEnd is the conditional append. It is a method of its own, and not a field of an ordinary append: a leader of
-// an older release refuses an unknown method, but would ignore an unknown field.
+// appendIfEnd is the conditional append.
 var appendIfEnd = newMethod("AppendAt", leaderWrite, func(s Store, ctx context.Context, a storage.ConditionalAppend) (peer.Empty, error) {
 	return peer.Empty{}, storage.ConditionalAppenderOf(s)(ctx, a)
 })

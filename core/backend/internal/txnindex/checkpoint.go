@@ -18,8 +18,7 @@ import (
 // first offset and time, all big-endian.
 const producerSize = 8 + 2 + 4 + 8 + 8
 
-// doubtEpoch is stored in place of the coordinator epoch of a transaction in doubt. To releases up to
-// 0.5.0, it is an epoch that fences no coordinator.
+// doubtEpoch is stored in place of the coordinator epoch of a transaction in doubt.
 const doubtEpoch = -2
 
 var errProducers = errors.New("invalid transactional producer state")

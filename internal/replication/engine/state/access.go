@@ -8,7 +8,7 @@ import (
 )
 
 // This file has the notes about ACLs and quotas. Their keys begin with accessPrefix, and their values have the marker of
-// format.MigrationAccess. Earlier releases keep these notes, and ignore them.
+// format.MigrationAccess.
 
 const (
 	accessPrefix = "access "

@@ -158,9 +158,7 @@ func list[T any](c *codec, items *[]T, item func(*T)) {
 	}
 }
 
-// Releases up to 0.6.0 know no notes, and 0.5.0 no ownerships, and they refuse a kind of entry that they do not know.
-// So both are stored as a Problem without a message, which those releases read as the end of a problem that they do not
-// have. Their snapshots drop these entries. Without its ownerships, a replica removes less, and reports more.
+// Notes and ownerships have no kind of entry of their own. Both are stored as a Problem without a message.
 //
 // The subject begins with a byte with which no real subject begins:
 //

@@ -54,8 +54,7 @@ type Claim struct {
 	Selection Selection
 	// ByFinishOrPromote says that the finish or promote command has started the run.
 	ByFinishOrPromote bool
-	// SameOffsets says that the migration keeps the source's offsets. Such a claim is of another kind, which
-	// earlier releases refuse.
+	// SameOffsets says that the migration keeps the source's offsets. It is stored as the claim's kind.
 	SameOffsets bool
 }
 
@@ -209,7 +208,7 @@ func (e *KeyStatus) fields(c *codec) {
 }
 
 // Stale says that the keys of a compacted partition differ, because the source removed a tombstone
-// before it was copied. Release 0.5.0 and earlier also stored it on a suspicion.
+// before it was copied. In old state, it may be only a suspicion.
 type Stale struct{ Partition cluster.Partition }
 
 func (*Stale) kind() byte        { return 11 }

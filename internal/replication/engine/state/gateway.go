@@ -10,8 +10,7 @@ import (
 )
 
 // This file lets a gateway with replica.source share the state with migrate commands. It marks the gateway's claims,
-// stores that the replica has ended, and lets a command show that it is still alive. It adds no kind of entry for that,
-// so the commands of earlier releases can still promote such a replica.
+// stores that the replica has ended, and lets a command show that it is still alive.
 
 // gatewayPrefix begins the Host of a gateway's claim. No host name has a space.
 const gatewayPrefix = "the gateway "
