@@ -100,10 +100,11 @@ func TestTopicWithTheNameOfAFindingsSubject(t *testing.T) {
 
 func TestKafkaConnect(t *testing.T) {
 	p := orders(t)
-	for _, topic := range []string{"connect-offsets", "etl.settings", "prices"} {
+	for _, topic := range []string{"cdc.positions", "connect-offsets", "etl.settings", "prices"} {
 		p.source.Create(t, topic, 1, "cleanup.policy=compact")
 	}
 	p.source.Produce(t, &kgo.Record{Topic: "etl.settings", Key: []byte("connector-archive"), Value: []byte("{}")}, migratetest.Numbered("prices", 0, 0, 1)[0])
+	p.source.Produce(t, &kgo.Record{Topic: "cdc.positions", Key: []byte(`{"schema":null,"payload":["engine",{"server":"db"}]}`), Value: []byte("{}")})
 	p.source.Commit(t, "connect-archive", "orders", 0, 4)
 	require.Contains(t, text(p.plan().Findings), "etl.settings: Kafka Connect")
 	p.run()
@@ -111,7 +112,7 @@ func TestKafkaConnect(t *testing.T) {
 	for _, topic := range p.status().Topics {
 		safe[topic.Name] = topic.Safe
 	}
-	require.Equal(t, map[string]bool{"connect-offsets": false, "etl.settings": false, "orders": true, "prices": true}, safe)
+	require.Equal(t, map[string]bool{"cdc.positions": false, "connect-offsets": false, "etl.settings": false, "orders": true, "prices": true}, safe)
 	require.Equal(t, []string{"finish"}, p.ready())
 
 	p.options.Selection.TopicPatterns = []string{"orders"}

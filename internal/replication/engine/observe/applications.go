@@ -62,10 +62,10 @@ func changelogsOf(snapshot *Snapshot, allGroups kadm.ListedGroups, group string)
 }
 
 // connectTopic matches the usual names of the config, offset and status topics of Connect and MirrorMaker 2, and that of
-// a schema registry's topic. connectKey matches the keys in Connect's topics, such as "connector-x" or `["x",{...}]`.
+// a schema registry's topic. connectKey matches the keys in Connect's config and status topics, such as "connector-x".
 var (
 	connectTopic = regexp.MustCompile(`(?i)(connect|mm2).*(config|offset|status)|^_schemas$`)
-	connectKey   = regexp.MustCompile(`^(session-key$|connector-|status-(connector|task|topic)-|\["[^"]+", ?\{)`)
+	connectKey   = regexp.MustCompile(`^(session-key$|connector-|status-(connector|task|topic)-)`)
 )
 
 // AddConnectTopics sets ConnectTopics to the internal topics of Kafka Connect and of schema registries. Such a topic is
@@ -121,7 +121,7 @@ func (o *Observer) topicsWithConnectKeys(ctx context.Context, partitions []clust
 				from := cluster.Read{Ref: cluster.Ref{Partition: p}, Offset: bounds[p].Start}
 				ranges = append(ranges, cluster.Range{From: from, End: bounds[p].LastStable, Visit: func(r *cluster.Record) bool {
 					readCounts[p.Topic]++
-					if connectKey.Match(r.Key) {
+					if connectKey.Match(r.Key) || IsConnectCheckpoint(r) {
 						found[p.Topic] = true
 					}
 					return !decided(p.Topic)
