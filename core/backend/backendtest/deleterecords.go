@@ -174,8 +174,9 @@ func deleteOutlives(h *harness) {
 		require.Equal(h, end, h.deleteTo(empty, end))
 		require.Equal(h, 2*start, h.deleteTo(p, 2*start))
 		require.Equal(h, start, h.deleteTo(inside, start))
+		endBefore := h.bounds(p).End
 		h.Backend = again()
-		h.onlyFrom(p, backend.Bounds{Start: 2 * start, End: h.bounds(p).End})
+		h.onlyFrom(p, backend.Bounds{Start: 2 * start, End: endBefore})
 		h.onlyFrom(empty, backend.Bounds{Start: end, End: end})
 		h.onlyFrom(inside, backend.Bounds{Start: start, End: 6})
 	}

@@ -30,9 +30,9 @@ func watch(h *harness) {
 	other, stopOther := h.Backend.Watch([]backend.Partition{at(1)})
 	defer stopOther()
 	for i := range int32(2) {
-		h.store(at(i), recordtest.Values("x"))
+		offset := h.store(at(i), recordtest.Values("x"))
 		wait(h, grown, "an append")
-		require.NotEmpty(h, h.read(at(i), 0), "woken when there is something to read")
+		require.NotEmpty(h, h.read(at(i), offset), "woken when there is something to read")
 	}
 	wait(h, other, "every watcher is told")
 	// Two appends before the next receive may cause only one wake-up.
