@@ -91,7 +91,9 @@ func (ga groupActions) previewReset(ctx context.Context, positions []offsetRow, 
 // list such as 0,2. An empty field selects all.
 func choosePartitions(positions []offsetRow, form url.Values) (chosen []offsetRow, _ error) {
 	positions = slices.DeleteFunc(slices.Clone(positions), func(row offsetRow) bool {
-		return row.Topic == "" || row.Topic != cmp.Or(form.Get("topic"), row.Topic)
+		deleted := row.Topic == ""
+		notSelected := form.Get("topic") != "" && row.Topic != form.Get("topic")
+		return deleted || notSelected
 	})
 	if strings.TrimSpace(form.Get("partition")) == "" || len(positions) == 0 {
 		return positions, nil
@@ -186,6 +188,7 @@ func (p resetPlan) Skipped() (s struct{ Offset, Others int64 }) {
 }
 
 // skipRecord refuses if the group has moved since the preview, which then no longer says what is skipped.
+// It runs only if loadSkip has set no Problem, so the plan has exactly one row.
 func (p *actionPage) skipRecord(ctx context.Context, client kmsg.Requestor) error {
 	step := p.Reset.Rows[0]
 	if p.Form.Get("from") != fmt.Sprint(step.Committed) {

@@ -12,6 +12,13 @@ import (
 	"github.com/iggykafka/gateway/admin/internal/payload"
 )
 
+// The message browser serves four kinds of requests, which messageQuery tells apart:
+//
+//   - A first page begins where the form says: at the newest or the oldest records, at an offset or at a time.
+//   - A later page comes from the link Older or Newer, which carries an offset for each partition.
+//   - A poll comes from a browser that follows the topic, and asks for the records since its last response.
+//   - A sweep is a search in a topic with too many partitions to merge. Each page covers one range of them.
+
 const (
 	// messagesPerPage is the length of a page of the message browser.
 	messagesPerPage = 25
@@ -92,8 +99,8 @@ func (mp messagePages) list(ctx context.Context, r *http.Request) (any, error) {
 		restart[kept] = q.values[kept]
 	}
 	p.Starts = []choice{
-		{"Newest", linkWith("messages", restart), q.start == atNewest && q.positions == nil},
-		{"Oldest", linkWith("messages", restart, "from", string(atOldest)), q.start == atOldest && q.positions == nil},
+		{"Newest", linkWith("messages", restart), q.isFirstPage(atNewest)},
+		{"Oldest", linkWith("messages", restart, "from", string(atOldest)), q.isFirstPage(atOldest)},
 	}
 	if q.invalid != nil {
 		p.Invalid = q.invalid.Error()
@@ -115,14 +122,19 @@ func (mp messagePages) list(ctx context.Context, r *http.Request) (any, error) {
 	if searching {
 		p.Search = newSearchProgress(q, query, page)
 	}
-	if q.start == atNewest && q.positions == nil && !q.sweeping {
+	if q.isFirstPage(atNewest) && !q.sweeping {
 		p.linkFollow(query)
 	}
-	if q.since != nil {
+	if q.isPoll() {
 		p.Skipped = remaining(query, page.Next)
 	}
 	return p, nil
 }
+
+// isFirstPage reports whether the page begins at the given start, and not at the offsets of the link Older or Newer.
+func (q messageQuery) isFirstPage(at start) bool { return q.start == at && q.positions == nil }
+
+func (q messageQuery) isPoll() bool { return q.since != nil }
 
 func (q messageRequest) formatChoices(page string) []choice {
 	link := func(label string, format payload.Format) choice {
@@ -150,7 +162,7 @@ func (p *messagesPage) describe(q messageQuery, partitions []browse.Partition) {
 	if q.start == atTime {
 		p.Note = "From " + preciseTime(q.time) + "."
 	}
-	if q.start == atOffset && q.positions == nil && !p.Merged && q.offset < first.Start {
+	if q.isFirstPage(atOffset) && !p.Merged && q.offset < first.Start {
 		p.Note = fmt.Sprintf("Offset %d has been deleted.", q.offset)
 	}
 	switch {
@@ -160,9 +172,9 @@ func (p *messagesPage) describe(q messageQuery, partitions []browse.Partition) {
 		p.Empty = "No records match in the part that was searched."
 	case p.Limited:
 		p.Empty = "There are no records in the part that was read."
-	case q.positions == nil && q.start == atOffset:
+	case q.isFirstPage(atOffset):
 		p.Empty = fmt.Sprintf("There are no records at or after offset %d.", q.offset)
-	case q.positions == nil && q.start == atTime:
+	case q.isFirstPage(atTime):
 		p.Empty = "There are no records at or after that time."
 	default:
 		p.Empty = "There are no further records."

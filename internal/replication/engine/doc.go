@@ -34,40 +34,48 @@
 //
 // A source that was restored from a backup has outdated access (ACLs, quotas and users) and outdated commits. So before
 // a run changes access, or moves a commit back, it checks that the source still has the last copied records, its tail.
-// If a partition cannot be checked, such changes wait for the next comparison. If the tail is lost, they wait until the
-// operator runs accept, or until the stopped topics are deleted and no change waits any more. A restore that has lost
-// no copied record goes unnoticed.
+// If a partition cannot be checked, such changes wait for the next comparison. If the tail is lost, the partition stops,
+// and they wait until the operator runs accept. The wait also ends without accept, once the stopped topics have been
+// deleted and no such change is left to make. A restore that has lost no copied record goes unnoticed.
 //
 // The replica never allows what both its old state and the source deny: it takes permissions away first, then
 // changes passwords, and then grants permissions. A removed entry counts as a copy for five more minutes,
 // because a power failure could bring it back.
 //
-// # How it copies
+// # Speed and memory
 //
-// A run has four workers, each with one fetch of 3 MiB and one request to the target, so its memory does not
-// depend on the size of the topics.
+// A run has a fixed number of workers. Each has one fetch and one request to the target in flight, so the run's memory
+// does not depend on the size of the topics.
+//
+// A broker that lets a request time out is skipped until it responds to a probe, so that it delays the partitions of
+// other brokers only once. Commits are sent over several connections. If they are slow all the same, the workers of a
+// mirroring run (see package act) copy records meanwhile.
+//
+// # A source that loses records
 //
 // A run makes two checks for a truncation of the source. The leader epoch that it has read must not end before the next
 // offset to copy, and the source must still have the last copied records. Otherwise the partition stops permanently.
 // The state has no epochs, so a new run and the status command can make only the second check. If compaction has
 // removed those records, they compare keys instead. If retention has, the loss goes unnoticed.
 //
-// A broker that lets a request time out is skipped until it responds to a probe, so that it delays the partitions of
-// other brokers only once.
+// # With the source's offsets
 //
-// If the copy keeps the source's offsets, batches are imported without being decompressed. Configs, ACLs and quotas are
-// compared every ten seconds, and snapshots keep the state topic short. A promotion, which opens a topic to producers,
-// does not fence changes of a share group's configs, because those belong to no topic. So a request in flight can take
-// effect after the promotion. It adds only the configs that the target lacked, and no later run adds any once the
-// group's topics are promoted.
+// Batches are imported without being decompressed. The state needs no entry for a batch, and snapshots keep its topic
+// short. Configs, ACLs and quotas are compared periodically.
 //
-// With translated offsets, a topic has cleanup.policy=delete, no retention and no bounds on timestamps until
-// finish. The state topic grows by about 130 bytes for each batch and 3 bytes for each gap. A batch has up to 1
-// MB, or five seconds' worth of the smallest consumer quota, and its hash is stored before it is sent.
+// A promotion opens a topic to producers, and makes the target refuse a run's late requests about that topic. A share
+// group's configs belong to no topic, so a late change of those can still take effect. It adds only the configs that the
+// target lacked, and no later run adds any once the group's topics are promoted.
 //
-// A new run compares the last records of each target partition with those hashes, to learn which batch has arrived. If
-// the target loses records, or forgets the producer just before a late batch arrives, the partition stops.
+// # With translated offsets
 //
-// Commits are sent over up to 32 connections. If reading or writing them takes over 250 ms, a replica's workers resume
-// copying records meanwhile.
+// Until finish, a topic has cleanup.policy=delete, no retention and no bounds on timestamps, so that it takes and keeps
+// every record.
+//
+// A run that is killed cannot know whether its last batch has arrived. So it stores each batch's hash before it sends
+// the batch, and a new run compares the last records of each target partition with those hashes. If the target loses
+// records, or forgets the producer just before a late batch arrives, the partition stops.
+//
+// The state topic therefore grows by about 130 bytes for each batch, and by 3 bytes for each gap in the offsets. A batch
+// has up to act.MaxBatchBytes, or five seconds' worth of the smallest consumer quota.
 package engine

@@ -114,7 +114,7 @@ func (m *Migration) Promote(ctx context.Context) (*Promotion, error) {
 	return cutover.Promote(ctx, m.pair, false)
 }
 
-// Drill is Promote for a drill, after which a replica goes on even if no mirror is left.
+// Drill is Promote for a drill, after which a mirroring run goes on even if no mirror is left.
 func (m *Migration) Drill(ctx context.Context) (*Promotion, error) {
 	return cutover.Promote(ctx, m.pair, true)
 }

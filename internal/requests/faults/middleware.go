@@ -19,18 +19,18 @@ import (
 	"github.com/iggykafka/gateway/plugin"
 )
 
-// Rules nest as middleware does, with the oldest outermost. A rule therefore does not see a request
-// that an older one has failed, nor the topics or partitions that an older one has failed.
+// A request passes through the rules from the oldest to the newest, and then reaches the handler. If a rule fails the
+// request, or some of its topics or partitions, the later rules do not see those.
 //
-// An idempotent producer may have four more Produce requests in flight behind the one that a rule delays or fails. A
-// partition that does not know the producer yet would accept any of them as its first batch, which would reorder the
-// records. Three things keep a later request from overtaking:
+// A fault must not reorder records. Say that an idempotent producer has the batches 1 and 2 in flight, and a rule delays
+// or fails batch 1. A partition that does not know the producer yet accepts any sequence number, so it could store
+// batch 2 first. Each kind of fault is kept from causing that:
 //
-//   - The connection's next request begins only once this one has reached the store or has ended. A
-//     delay before next therefore holds up the others too.
-//   - An error from middleware closes the connection, and the requests that have not begun never do.
-//   - handlers/produce/order.go runs outside all middleware. It finds the batches that a rule has failed
-//     by the names or IDs in the response, and refuses their successors until they have been retried.
+//   - A delay holds up batch 2 too, because a connection's next request begins only once the previous one has reached
+//     the store or has ended.
+//   - A closed connection drops batch 2, because requests that have not begun never do.
+//   - After an error code, handlers/produce/order.go refuses batch 2 until batch 1 has been retried. It runs outside all
+//     middleware, and finds the failed batches by the topic names or IDs in the response.
 
 const (
 	// consoleListener is the listener name of the console's requests.
@@ -47,12 +47,12 @@ type injector struct {
 	list     *list
 	store    backend.Topics
 	sessions sessions
-	withheld *withheld
+	withheld *withheldResults
 }
 
 func newMiddleware(l *list, store backend.Backend) plugin.Middleware {
-	successes, _ := lru.New[batchKey, kmsg.ProduceResponseTopicPartition](maxWithheld) // the size is valid
-	return plugin.AroundAll(injector{list: l, store: store, sessions: newSessions(), withheld: successes}.handle)
+	withheld, _ := lru.New[batchKey, kmsg.ProduceResponseTopicPartition](maxWithheld) // the size is valid
+	return plugin.AroundAll(injector{list: l, store: store, sessions: newSessions(), withheld: withheld}.handle)
 }
 
 func (in injector) handle(ctx context.Context, call handler.Call, req kmsg.Request, next plugin.Next[kmsg.Response]) (kmsg.Response, error) {
@@ -67,6 +67,7 @@ func (in injector) handle(ctx context.Context, call handler.Call, req kmsg.Reque
 		x.whole, x.next = in.sessions.followShare(fetch, next)
 	}
 	if produce, ok := req.(*kmsg.ProduceRequest); ok && in.withheld.Len() > 0 {
+		// The request may retry a batch that was stored although a rule reported an error; see stored.go.
 		x.next = restoreWithheld(in.withheld, produce, next)
 	}
 	return x.apply(ctx, in.list.matching(func(a *Added) bool { return a.rule.API == everyAPI || a.key == req.Key() }))
@@ -75,7 +76,7 @@ func (in injector) handle(ctx context.Context, call handler.Call, req kmsg.Reque
 // exchange is one request on its way through the rules.
 type exchange struct {
 	store    backend.Topics
-	withheld *withheld
+	withheld *withheldResults
 	call     handler.Call
 	// sent is the request that the handler gets, and whole the one that rules select by. They differ
 	// only in a fetch or share session, where whole lists all partitions of the session.

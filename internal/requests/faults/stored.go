@@ -31,7 +31,8 @@ type batchKey struct {
 	crc           uint32
 }
 
-type withheld = lru.Cache[batchKey, kmsg.ProduceResponseTopicPartition]
+// withheldResults has the successful results that a rule has replaced with an error, by batch.
+type withheldResults = lru.Cache[batchKey, kmsg.ProduceResponseTopicPartition]
 
 // failStored lets a Produce request be applied, and replaces each success that the rule selects with its error.
 func (x exchange) failStored(ctx context.Context, a *Added, names []string, rest plugin.Next[kmsg.Response]) (kmsg.Response, error) {
@@ -53,12 +54,12 @@ func (x exchange) failStored(ctx context.Context, a *Added, names []string, rest
 }
 
 // restoreWithheld returns a next that acknowledges the retries that their partitions no longer recognize.
-func restoreWithheld(successes *withheld, req *kmsg.ProduceRequest, next plugin.Next[kmsg.Response]) plugin.Next[kmsg.Response] {
+func restoreWithheld(withheld *withheldResults, req *kmsg.ProduceRequest, next plugin.Next[kmsg.Response]) plugin.Next[kmsg.Response] {
 	batches := batchesOf(req)
 	return func(ctx context.Context) (kmsg.Response, error) {
 		resp, err := next(ctx)
 		for key, result := range resultsOf(resp) {
-			if success, ok := successes.Get(batches[key]); ok && result.ErrorCode == kerr.OutOfOrderSequenceNumber.Code {
+			if success, ok := withheld.Get(batches[key]); ok && result.ErrorCode == kerr.OutOfOrderSequenceNumber.Code {
 				*result = success
 			}
 		}

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"regexp"
+	"slices"
 	"strings"
 
 	"github.com/dlclark/regexp2/v2"
@@ -35,33 +36,46 @@ func withGoEscapes(pattern string) string {
 // silently read these escapes as plain letters.
 var literalInLegacy = regexp.MustCompile(`(?:^|[^\\])(?:\\\\)*\\(?:[pPQ]|x\{)`)
 
-// reading is a way to compile a pattern for the backtracking engine.
-type reading struct {
-	text    string
-	dialect regexp2.RegexOptions
-}
-
 // compilePattern compiles a pattern of a schema. It fails only if the pattern is malformed or too long.
 //
-// A pattern may be well formed, but use a feature that the gateway does not support. The result is then an
-// unsupportedPattern, which fails only the documents that it is applied to. Other documents stay valid, and a gateway
-// that is configured with such a schema still starts.
+// JSON Schema specifies ECMAScript's patterns, but many schemas were written for validators in Java or Go. A pattern
+// ends in the first of these steps that accepts it:
+//
+//  1. compileAsMeant gives it the meaning that it has in ECMAScript or Java.
+//  2. If only Go can parse it, as with the flag (?U), it gets Go's meaning.
+//  3. If it is well formed, but uses a feature that the gateway does not support, it becomes an unsupportedPattern. That
+//     fails only the documents that it is applied to. Other documents stay valid, and a gateway that is configured with
+//     such a schema still starts.
 func (b *budget) compilePattern(pattern string) (jsonschema.Regexp, error) {
 	re, err := b.compileAsMeant(pattern)
 	if err == nil || len(pattern) > maxPatternBytes {
 		return re, err
 	}
-	// If Go can parse the pattern, as with the flag (?U), give it Go's meaning. The exception is Java's \b{g}, which Go
-	// would read as a word boundary and literal text.
-	if linear, err := ParseLinear(withGoEscapes(pattern)); err == nil && !strings.Contains(pattern, `\b{g`) {
+	misreadByGo := strings.Contains(pattern, `\b{g`) // Go would read Java's \b{g} as a word boundary and literal text
+	if linear, err := ParseLinear(withGoEscapes(pattern)); err == nil && !misreadByGo {
 		return linearPattern{linear, pattern}, nil
 	}
-	for _, dialect := range []regexp2.RegexOptions{regexp2.ECMAScript | regexp2.Unicode, regexp2.RE2, regexp2.ECMAScript} {
-		if _, malformed := regexp2.Compile(pattern, dialect); malformed == nil {
-			return unsupportedPattern{pattern, fmt.Errorf("%w: pattern '%.200s': %.200s", ErrInvalidSchema, pattern, err.Error())}, nil
-		}
+	if isWellFormed(pattern) {
+		return unsupportedPattern{pattern, fmt.Errorf("%w: pattern '%.200s': %.200s", ErrInvalidSchema, pattern, err.Error())}, nil
 	}
 	return nil, err
+}
+
+// The dialects of the backtracking engine.
+const (
+	// standardDialect is what JSON Schema specifies.
+	standardDialect = regexp2.ECMAScript | regexp2.Unicode
+	// lenientDialect accepts what is common in schemas that were written for Java, such as \_ together with \p{L}.
+	lenientDialect = regexp2.RE2
+	legacyDialect  = regexp2.ECMAScript
+)
+
+// isWellFormed reports whether any dialect can parse a pattern, whatever it then means there.
+func isWellFormed(pattern string) bool {
+	return slices.ContainsFunc([]regexp2.RegexOptions{standardDialect, lenientDialect, legacyDialect}, func(dialect regexp2.RegexOptions) bool {
+		_, err := regexp2.Compile(pattern, dialect)
+		return err == nil
+	})
 }
 
 // compileAsMeant compiles a pattern in the dialect that its author is likely to have meant. It prefers Go's engine,
@@ -71,32 +85,44 @@ func (b *budget) compileAsMeant(pattern string) (jsonschema.Regexp, error) {
 	if err != nil {
 		return nil, err
 	}
-	// If Go's engine refuses the pattern, these readings are tried in order. The first is what JSON Schema specifies.
-	// The second accepts what is common in schemas that were written for Java, such as \_ together with \p{L}. The
-	// third is the legacy dialect.
-	forGo := withGoEscapes(pattern)
-	readings := []reading{{pattern, regexp2.ECMAScript | regexp2.Unicode}, {forGo, regexp2.RE2}, {pattern, regexp2.ECMAScript}}
-	switch {
-	case onlyJava:
-		forGo = withGoEscapes(java)
-		readings = []reading{{forGo, regexp2.RE2}}
-	case literalInLegacy.MatchString(pattern):
-		readings[2] = reading{withGoEscapes(java), regexp2.RE2}
+	forGo := pattern
+	if onlyJava {
+		forGo = java
 	}
-	linear, err := ParseLinear(forGo)
-	if err == nil {
+	if linear, err := ParseLinear(withGoEscapes(forGo)); err == nil {
 		return linearPattern{linear, pattern}, nil
 	}
 	if len(pattern) > maxPatternBytes {
 		return nil, errors.New("the pattern is too long")
 	}
-	for _, r := range readings {
+	for _, a := range backtrackingAttempts(pattern, java, onlyJava) {
 		var re *regexp2.Regexp
-		if re, err = regexp2.Compile(r.text, r.dialect, regexp2.OptionMaxBacktrackingStackSize(maxBacktrackSlots)); err == nil {
+		re, err = regexp2.Compile(a.text, a.dialect, regexp2.OptionMaxBacktrackingStackSize(maxBacktrackSlots))
+		if err == nil {
 			return backtrackingPattern{re, pattern, b}, nil
 		}
 	}
 	return nil, err
+}
+
+// attempt is a text for the backtracking engine, with the dialect in which to compile it.
+type attempt struct {
+	text    string
+	dialect regexp2.RegexOptions
+}
+
+// backtrackingAttempts returns the ways to compile a pattern, the preferred one first. java and onlyJava are the
+// results of fromJava.
+func backtrackingAttempts(pattern, java string, onlyJava bool) []attempt {
+	asJava := attempt{withGoEscapes(java), lenientDialect}
+	if onlyJava {
+		return []attempt{asJava}
+	}
+	last := attempt{pattern, legacyDialect}
+	if literalInLegacy.MatchString(pattern) {
+		last = asJava
+	}
+	return []attempt{{pattern, standardDialect}, {withGoEscapes(pattern), lenientDialect}, last}
 }
 
 type linearPattern struct {

@@ -49,8 +49,8 @@ type Config struct {
 	Takeover time.Duration
 }
 
-// Relay is both the active gateway's side and the standby's, because a gateway changes its role while it runs. It
-// outlives the gateway's fx graphs.
+// Relay is both the active gateway's side and the standby's, because a gateway changes its role while it runs. The
+// program builds a new fx application whenever the gateway stands by again, and gives each the same Relay.
 type Relay struct {
 	addresses map[string]string
 	own       contact
@@ -60,7 +60,7 @@ type Relay struct {
 	log       *zap.Logger
 	tasks     *tasks.Group
 	socket    net.Listener
-	settled   atomic.Bool
+	settled   atomic.Bool // see Settled
 
 	mu       sync.Mutex
 	attached map[string]*listener
@@ -97,7 +97,7 @@ func Open(ctx context.Context, c Config, log *zap.Logger) (*Relay, error) {
 	return r, nil
 }
 
-// RegisterMetrics adds the relay's metrics to the registry of one of the gateway's graphs.
+// RegisterMetrics adds the relay's metrics to the registry of one of the gateway's fx applications.
 func (r *Relay) RegisterMetrics(reg prometheus.Registerer) error { return r.metrics.Register(reg) }
 
 // Close ends the relay. Call it after the listeners of Attach are closed.
@@ -133,12 +133,13 @@ func (r *Relay) deliver(ctx context.Context, conn *net.TCPConn, asked request) b
 	if l == nil || l.open.Err() != nil || confirm(conn) != nil {
 		return false
 	}
-	if asked.Client.IsValid() {
-		return l.offer(relayed{conn, net.TCPAddrFromAddrPort(asked.Client)}, nil)
+	isWatch := !asked.Client.IsValid() // a watch connection has no client, and stays open as long as the listener does
+	if isWatch {
+		defer closeAfter(l.open, conn)()
+		hold(ctx, conn)
+		return false
 	}
-	defer closeAfter(l.open, conn)()
-	hold(ctx, conn)
-	return false
+	return l.offer(relayed{conn, net.TCPAddrFromAddrPort(asked.Client)}, nil)
 }
 
 // acceptAll passes connections to take until the socket is closed, or until take declines one. Each needs

@@ -9,6 +9,10 @@
 //   - Records are dirty if compaction has not looked at them yet.
 //   - A topic is spared if the limit may not delete its live records. See [Topic.Spared].
 //   - A limit is trusted unless it looks mistyped, because the store is far larger.
+//   - The headroom is the free space that the store keeps on its volume, for the appends between two plans.
+//   - The target is the size that the store should have. It is the limit, or less if the volume would lack the headroom.
+//   - The share is what the limit leaves for the topics that are not spared. Their room is what they may really keep,
+//     which is less if the target is below the limit.
 //
 // # Rules
 //

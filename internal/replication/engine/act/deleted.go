@@ -15,8 +15,8 @@ import (
 	"github.com/iggykafka/gateway/internal/replication/mirror"
 )
 
-// A mirror deletes records only when its source does, so it would keep them for ever once the source topic is gone. An
-// in-gateway replica therefore applies retention to such mirrors itself, each time it has compared the settings.
+// A mirror deletes records only when its source does, so it would keep them for ever once the source topic is gone. A
+// replica therefore applies retention to such mirrors itself, each time it has compared the settings.
 
 // expireMirrorsOfDeletedTopics applies retention.ms to the mirrors of deleted and recreated topics, and returns a
 // finding for each mirror that refuses. It ignores retention.bytes, because these mirrors no longer grow.

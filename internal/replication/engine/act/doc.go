@@ -7,7 +7,7 @@
 //
 // A run ends once it has caught up, unless it is following the source. The operator then opens the target to producers
 // with one of two commands: finish, which copies the last records, or promote, which does not need the source.
-// A drill is a promotion that the operator has marked as a test, so that a replica goes on even if no mirror is left.
+// A drill is a promotion that the operator has marked as a test, so that the run goes on even if no mirror is left.
 //
 // Runs keep their progress, the state, in a topic on the target. They change it by appending entries, some of which set
 // a named value, a note. A run takes over by storing a claim, and any earlier run then fails with state.ErrSuperseded.
@@ -19,8 +19,8 @@
 //   - A mirror is a copy that keeps the source's offsets, and changes only through the gateway's import request. Any
 //     other copy is translated: the run produces its records, so they get new offsets.
 //   - A copy is finished once it is open to producers. A finished mirror is called promoted.
-//   - A replica is a following run whose copies are mirrors. It is standalone if it runs as the migrate command. An
-//     in-gateway replica runs inside the target, and also copies users and removals.
+//   - A mirroring run follows the source, and its copies are mirrors, as with "migrate run --offsets same --follow".
+//   - A replica is a mirroring run inside the target's gateway (InGateway). It also copies users and removals.
 //   - A job's aim is the source offset at which it has caught up.
 //   - Settings are topics, configs and access. Access is ACLs, quotas and users.
 //   - A fact is a value in a snapshot. It is present, absent, or unknown, as after a failed request.

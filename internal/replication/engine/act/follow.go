@@ -28,7 +28,7 @@ func Copy(ctx context.Context, sides *pair.Pair, options Options) (*Summary, err
 	if err := r.takeOver(ctx, source, target, sides.ScopeOfOptions(), sides.Options.Selection); err != nil {
 		return nil, err
 	}
-	if r.env.isReplica() { // only a replica can be promoted while it waits for the source
+	if r.env.isMirroring() { // only mirrors can be promoted while the run waits for the source
 		err = r.catchUpUntilSuperseded(ctx)
 	} else {
 		err = r.CatchUp(ctx)
@@ -127,7 +127,7 @@ func (r *Run) resultOfFollowing(ctx context.Context, err error) (*Summary, error
 		return r.Result(err)
 	}
 	r.reportEndByCommand()
-	if r.pair.SameOffsets() { // a replica succeeds even if its findings include errors, for which Result would fail
+	if r.pair.SameOffsets() { // a mirroring run succeeds even if its findings include errors, for which Result would fail
 		return r.summary(), nil
 	}
 	return r.Result(nil)

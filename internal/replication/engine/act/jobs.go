@@ -42,16 +42,16 @@ func (s *jobSet) jobFor(snapshot *observe.Snapshot, p *observe.Partition) *copie
 }
 
 // contentOf decides whether a topic holds an application's checkpoints, which must be held back until the target has
-// the records that they refer to. Only a replica needs that, because it can be promoted at any moment, while one topic
-// is still far behind another.
+// the records that they refer to. Only a mirroring run needs that, because its target can be promoted at any
+// moment, while one topic is still far behind another.
 //
 // The operator can name such topics by patterns. For any other, the job decides by the first record.
 func (s *jobSet) contentOf(topic *observe.Topic) partition.Content {
-	isReplica := s.env.Following && topic.SameOffsets()
+	isMirroring := s.env.Following && topic.SameOffsets()
 	patterns := s.env.pair.Options.CheckpointTopics
 	matchesTopic := func(pattern string) bool { return pair.Match(pattern, topic.Name) }
 	switch {
-	case !isReplica:
+	case !isMirroring:
 		return partition.OrdinaryRecords
 	case topic.Name == assess.SchemasTopic: // a schema registry's topic must be ahead of the records that need its schemas
 		return partition.OrdinaryRecords

@@ -23,12 +23,12 @@ type Options struct {
 	Following bool
 	// Finishing is true if the finish command has started the run, to copy the last records.
 	Finishing bool
-	// RemovesCommits makes the run delete the commits that the source has deleted. An in-gateway replica always does.
+	// RemovesCommits makes the run delete the commits that the source has deleted. A replica always does.
 	RemovesCommits bool
 	// Rate limits the bytes that are copied per second. With translated offsets, it counts them before compression.
 	// Zero is no limit.
 	Rate int64
-	// CompareRate limits the bytes per second that a replica reads, from both sides together, to verify its mirrors in
+	// CompareRate limits the bytes per second that a mirroring run reads, from both sides together, to verify its mirrors in
 	// the background. Zero is 2 MiB, or half of Rate if that is less.
 	CompareRate int64
 	// Interval is the time between checks for new topics, partitions and committed offsets (default 2s).
@@ -64,8 +64,8 @@ type environment struct {
 	findings    *assess.Findings
 }
 
-// isReplica reports whether the run follows the source, and keeps the offsets.
-func (e *environment) isReplica() bool { return e.Following && e.pair.SameOffsets() }
+// isMirroring reports whether the run follows the source, and keeps the offsets.
+func (e *environment) isMirroring() bool { return e.Following && e.pair.SameOffsets() }
 
 // hasFailedOver reports whether a topic has been promoted, and no mirror is left to follow. If the source comes
 // back after that, its access is out of date, and must not be copied. There are two exceptions, in which the copying

@@ -70,7 +70,7 @@ func (m mirrorKeeper) totalPurgedCount(snapshot *observe.Snapshot, topic *observ
 }
 
 // allGroupsHaveRead reports whether every group that reads a partition has committed at least end on the source. If no
-// group reads it, an in-gateway replica returns true. The migrate command returns false, so that it reports a loss.
+// group reads it, a replica returns true. The migrate command returns false, so that it reports a loss.
 func (m mirrorKeeper) allGroupsHaveRead(snapshot *observe.Snapshot, name cluster.Partition, end int64) bool {
 	hasReader := false
 	for _, group := range snapshot.Groups {

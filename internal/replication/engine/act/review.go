@@ -31,7 +31,7 @@ func (r *Run) Review(ctx context.Context, earlier *observe.Snapshot) error {
 	if err := r.recorder.storeVerdict(ctx, snapshot, r.Verdict, r.comparedAllSettings(snapshot)); err != nil {
 		return err
 	}
-	// A run that stores nothing for a while counts as dead, and an in-gateway replica would take over from it.
+	// A run that stores nothing for a while counts as dead, and a replica would take over from it.
 	return r.pair.StateLog.KeepAlive(ctx)
 }
 
@@ -72,7 +72,7 @@ func (r *Run) reviewRecords(ctx context.Context, snapshot *observe.Snapshot) err
 	if err := r.keyComparer.Review(ctx, r.jobs); err != nil {
 		return err
 	}
-	if r.env.isReplica() {
+	if r.env.isMirroring() {
 		results := r.auditor.Review(ctx, snapshot, r.jobs)
 		if err := r.pair.StateLog.Append(ctx, results...); err != nil {
 			return err

@@ -95,7 +95,7 @@ func (r *Run) CatchUp(ctx context.Context) error {
 		if r.caughtUp && !r.Following {
 			return nil
 		}
-		if r.env.isReplica() { // nobody restarts a replica after an error, so it retries its stopped jobs itself
+		if r.env.isMirroring() { // nobody restarts such a run after an error, so it retries its stopped jobs itself
 			for _, job := range r.jobs {
 				job.Handle(partition.Resumed{})
 			}
@@ -117,8 +117,8 @@ func (r *Run) copyTimeAfter(pause time.Duration) time.Duration {
 	return max(r.Interval, min(5*pause, 15*r.Interval))
 }
 
-// copyDuring is how a replica's review sends its requests about groups, which it passes as work. With many groups those
-// are slow, and the replica would fall behind. So if work takes over 250 ms, the workers copy records until it returns.
+// copyDuring is how a mirroring run's review sends its requests about groups, which it passes as work. With many groups those
+// are slow, and the run would fall behind. So if work takes over 250 ms, the workers copy records until it returns.
 // work must therefore not use the jobs, or the parts of the state that the workers change.
 func (r *Run) copyDuring(ctx context.Context, snapshot *observe.Snapshot, work func(context.Context) error) error {
 	const period = 250 * time.Millisecond

@@ -35,10 +35,10 @@ type settingsSync struct {
 // permissions are taken away before others are granted. It stops after a pass that changes nothing, and returns the
 // settings that this pass has read.
 func (s *settingsSync) sync(ctx context.Context, snapshot *observe.Snapshot) (settings observe.Settings, err error) {
-	// Only a replica syncs more than topics and their configs. It stops that at a failover: when topics have been promoted
+	// Only a mirroring run syncs more than topics and their configs. It stops that at a failover: when topics have been promoted
 	// and no mirror is left to follow. Clients then use the target, so the source's access is out of date.
 	failedOver := s.env.hasFailedOver(snapshot)
-	syncAll := s.env.isReplica() && !failedOver
+	syncAll := s.env.isMirroring() && !failedOver
 	changed := true
 	for pass := 0; changed; pass++ {
 		settings, err = s.read(ctx, snapshot, syncAll)
@@ -57,7 +57,7 @@ func (s *settingsSync) sync(ctx context.Context, snapshot *observe.Snapshot) (se
 	if !s.env.pair.Options.InGateway() {
 		return settings, nil
 	}
-	// If the source has deleted a topic, the mirror stays, so an in-gateway replica applies its retention.
+	// If the source has deleted a topic, the mirror stays, so a replica applies its retention.
 	failures, err := expireMirrorsOfDeletedTopics(ctx, s.env.pair, snapshot)
 	s.failures = append(s.failures, failures...)
 	if failedOver && err == nil {

@@ -103,7 +103,7 @@ func (r recorder) storeSourceSummary(ctx context.Context, snapshot *observe.Snap
 		return err
 	}
 	updated := snapshot.State.SourceSummary
-	if r.env.pair.Options.InGateway() { // an in-gateway replica sets all quotas itself
+	if r.env.pair.Options.InGateway() { // a replica sets all quotas itself
 		updated.MissingQuotas = nil
 	} else if settings.Quotas.Known() {
 		updated.MissingQuotas = state.QuotasOf(settings.Quotas.Value.MissingOnTarget)

@@ -8,8 +8,12 @@ import (
 )
 
 // This file reconciles dynamic configs: the cluster's defaults for topics, and the configs of mirrors and groups.
-// Beside the rules of reconcileItems, they have two exceptions. A run leaves a config that the target refuses. And it
-// leaves a retention limit that an operator has raised on the target, because lowering that again would delete records.
+// Each function wraps the pairs of configs as candidates, marks the exceptions on them, and lets reconcileItems decide.
+//
+// A run normally gives the target the source's value. It reports the difference instead in two cases:
+//
+//   - The target has refused the source's value.
+//   - An operator has raised a retention limit on the target. Lowering it again would delete records.
 
 type configComparison = observe.Fact[observe.Comparison[observe.Config]]
 
@@ -59,7 +63,8 @@ func (r *reconciler) whyKeepTargetConfig(config configPair, raisedByOperator boo
 	return ""
 }
 
-// raisedOnTarget reports whether a retention limit was changed on the target to keep more than the source's.
+// raisedOnTarget reports whether a retention limit keeps more on the target than on the source, and is not a value that
+// a run has copied there.
 func (r *reconciler) raisedOnTarget(config configPair) bool {
 	if config.Source == nil || config.Target == nil {
 		return false
@@ -80,6 +85,7 @@ func (r *reconciler) reconcileMirrorConfigs(settings observe.Settings) []configP
 	})
 	items := candidatesOf(configs.Value.Pairs)
 	for i, config := range configs.Value.Pairs {
+		// Such a config counts as a copy, which the run may change or remove, although the state does not list it.
 		items[i].ownedByRule = config.Target != nil && r.mirrorWasNeverCompared(*config.Target)
 		if !config.Equal {
 			items[i].whyKeepTarget = r.whyKeepTargetConfig(config, r.raisedForMirror(config, targetHasOwnRetention))
@@ -106,8 +112,8 @@ func (r *reconciler) raisedForMirror(config configPair, targetHasOwnRetention bo
 }
 
 // mirrorWasNeverCompared reports whether no run has yet compared the configs of this config's mirror, and listed the owned
-// ones in the state. Until then they all count as owned, because a new mirror has only copied configs. So does a mirror
-// that was made by release 0.6.0, which kept no such list.
+// ones in the state. Until then they all count as owned, because a new mirror has only copied configs. Old state
+// may lack that list for an existing mirror, which is then treated in the same way.
 func (r *reconciler) mirrorWasNeverCompared(config observe.Config) bool {
 	return r.State.Topics[config.Topic].Notes[state.ConfigsOwnedNote] == ""
 }

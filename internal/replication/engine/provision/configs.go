@@ -24,9 +24,9 @@ const (
 	timestampAfter  = "message.timestamp.after.max.ms"
 )
 
-// held are the configs that a topic with translated offsets has until it is finished. With them the target accepts
-// every record that the source has ever accepted, and neither changes nor removes any.
-var held = cluster.Configs{
+// permissiveConfigs are the configs that a topic with translated offsets has until it is finished. With them the target
+// accepts every record that the source has ever accepted, and neither changes nor removes any.
+var permissiveConfigs = cluster.Configs{
 	cleanupPolicy:            "delete",
 	"retention.ms":           "-1",
 	"retention.bytes":        "-1",
@@ -52,11 +52,11 @@ func (p *Profile) ConfigsFor(ctx context.Context, t *observe.Topic, f *assess.Fi
 		if !needed || cluster.IsClusterSpecific(name) {
 			continue
 		}
-		switch why, err := p.refuses(ctx, name, value); {
+		switch refusal, err := p.refuses(ctx, name, value); {
 		case err != nil:
 			return c, err
-		case why != nil:
-			f.Add(assess.Warning, t.Name, "%s=%s is not copied: %v", name, value, why)
+		case refusal != nil:
+			f.Add(assess.Warning, t.Name, "%s=%s is not copied: %v", name, value, refusal)
 		default:
 			c.Final[name] = value
 		}
@@ -68,24 +68,32 @@ func (p *Profile) ConfigsFor(ctx context.Context, t *observe.Topic, f *assess.Fi
 		c.WhileCopying[mirror.SourceConfig] = t.MirrorSource
 		return c, nil
 	}
-	for name, value := range held {
-		switch why, err := p.refuses(ctx, name, value); {
-		case err != nil:
+	for name, value := range permissiveConfigs {
+		refusal, err := p.refuses(ctx, name, value)
+		if err != nil {
 			return c, err
-		case why == nil:
+		}
+		if refusal == nil || p.isEssential(name) {
 			c.WhileCopying[name] = value
-		case name != MaxMessageBytes && p.Defaults[name] != "":
-			c.WhileCopying[name] = value // the copy needs it, so keep it, and let the target refuse the topic
 		}
 	}
 	return c, nil
 }
 
+// isEssential reports whether a copy needs one of permissiveConfigs even if the target refuses its value. The target then
+// refuses the whole topic, which is better than a copy whose records it changes or removes.
+//
+// A config that is not among the target's defaults is not essential, because the target may not have it at all. Neither
+// is max.message.bytes: with a lower limit, a large batch fails with an error, and nothing is lost.
+func (p *Profile) isEssential(name string) bool {
+	return name != MaxMessageBytes && p.Defaults[name] != ""
+}
+
 // defaultMayDiffer reports whether the target's default for a config differs from the source's. If the target's
-// defaults are unknown, it assumes so for the held configs, which decide what a topic accepts and keeps.
+// defaults are unknown, it assumes so for permissiveConfigs, which decide what a topic accepts and keeps.
 func (p *Profile) defaultMayDiffer(name, sourceDefault string) bool {
 	if len(p.Defaults) == 0 {
-		return held[name] != ""
+		return permissiveConfigs[name] != ""
 	}
 	targetDefault, known := p.Defaults[name]
 	return known && targetDefault != sourceDefault

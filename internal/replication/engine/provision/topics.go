@@ -99,7 +99,7 @@ func (t Target) StateConfigs() cluster.Configs {
 	c := cluster.Configs{cleanupPolicy: "delete", "retention.ms": "-1", "retention.bytes": "-1"}
 	if t.Pair.SameOffsets() {
 		// A snapshot is one record, and the space before it is freed in whole segments.
-		c[MaxMessageBytes], c["segment.bytes"] = held[MaxMessageBytes], strconv.Itoa(128<<20)
+		c[MaxMessageBytes], c["segment.bytes"] = permissiveConfigs[MaxMessageBytes], strconv.Itoa(128<<20)
 		c["flush.messages"] = "1" // promote needs the state after a power failure of both sides
 	}
 	return c

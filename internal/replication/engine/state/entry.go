@@ -294,11 +294,11 @@ func (b *Batch) fields(c *codec) {
 	c.fixed((*uint64)(&b.LastRecordHash))
 }
 
-// Hash covers the keys, values and headers of a sequence of records. It leaves out timestamps,
-// because Iggy replaces a missing one.
+// Hash covers a sequence of records. With adds a record's key, value and headers, and WithTime its timestamp. A Batch
+// hashes the two separately, because Iggy replaces a missing timestamp.
 type Hash uint64
 
-// With returns the hash of the sequence with one more record.
+// With returns the hash with a record's key, value and headers added.
 func (h Hash) With(r *cluster.Record) Hash { return h.mix(uint64(contentOf(r))) }
 
 // WithTime returns the hash with a record's timestamp added.

@@ -37,7 +37,7 @@ func (s *State) fold(offset int64, value []byte, missed bool) error {
 	if err != nil {
 		return err
 	}
-	s.hasGap = s.hasGap || missed
+	s.hasGap = s.hasGap || missed // unlike missed, it stays set for the later records, until a snapshot fills the gap
 	at := position{offset, s.claimed.generation}
 	isSnapshot := beginsWith[*snapshot](entries)
 	if isSnapshot && missed { // it stands in for the missed records, including their claims
@@ -47,7 +47,7 @@ func (s *State) fold(offset int64, value []byte, missed bool) error {
 		return err
 	}
 	size := int64(len(value))
-	s.growth += size
+	s.growth += size                        // decides when the next snapshot is due
 	valid := at.admits(generation, entries) // for a claim, this advances at
 	switch {
 	case !valid:
@@ -58,12 +58,15 @@ func (s *State) fold(offset int64, value []byte, missed bool) error {
 	return s.apply(at, entries)
 }
 
-// checkClaimNotMissed fails for a record whose run may have its claim among the records that were not read.
+// checkClaimNotMissed fails if a record shows that an unread record may have been a claim.
 //
-// Say that generation 3 is in effect, and that the next record is of generation 4, but is not its claim. If records
-// were missed, or no run has begun, the claim may be among the deleted records, and the state cannot be rebuilt.
-// Otherwise the record is only void: the target has lost the end of the state topic with that claim, and run 4 wrote
-// once more before it saw from the offset that it must stop.
+// Say that generation 3 is in effect, and that the next record belongs to run 4, whose claim has not been read. That
+// has two possible causes:
+//
+//   - The claim was among deleted records. The state then cannot be rebuilt, which is an error. This is assumed if any
+//     records were missed, or if no claim at all has been read.
+//   - The target has lost the end of the state topic, and the claim with it. Run 4 wrote once more before the offset
+//     showed it the loss. That record is merely void.
 func (s *State) checkClaimNotMissed(at position, generation int64, entries []Entry) error {
 	skipsGeneration := generation > at.generation+1
 	beginsWithoutClaim := generation > at.generation && len(entries) > 0 && !beginsWith[*Claim](entries)
@@ -147,7 +150,9 @@ func (e *Finish) apply(s *State, _ position) error {
 		for _, p := range t.Partitions {
 			p.EverFinished = p.EverFinished || e.Finished
 			if e.Finished && s.Claim.SameOffsets {
-				p.SetMirrorBounds(0, p.ConfirmedEnd) // records after this offset come from producers, not from the copy
+				// The copy ends at ConfirmedEnd, because later records come from producers. The entry does not
+				// have the mirror's log start offset, so 0 stands for it.
+				p.SetMirrorBounds(0, p.ConfirmedEnd)
 			}
 		}
 	})
@@ -205,18 +210,20 @@ func (e *Skip) apply(s *State, _ position) error {
 	})
 }
 
+// apply keeps track of the offsets that may be on the target because a run has committed them. An offset is possible from
+// just before its commit is sent, and confirmed once the target has accepted it.
 func (e *Commit) apply(s *State, _ position) error {
 	return s.update(e.Partition, func(p *Partition) {
 		c := p.commitsOf(e.Group)
-		c.unknown = slices.DeleteFunc(c.unknown, func(o int64) bool { return o == e.Offset })
+		c.possible = slices.DeleteFunc(c.possible, func(o int64) bool { return o == e.Offset })
 		if !e.Confirmed {
-			c.remember(e.Offset)
+			c.addPossible(e.Offset)
 			return
 		}
 		// A power failure on the target can undo this commit. The previous offset must then still count as copied.
-		if s.Claim.SameOffsets && 0 <= c.done && c.done < e.Offset {
-			c.remember(c.done)
+		if s.Claim.SameOffsets && 0 <= c.confirmed && c.confirmed < e.Offset {
+			c.addPossible(c.confirmed)
 		}
-		c.done, c.highest = e.Offset, max(c.highest, e.Offset)
+		c.confirmed, c.highest = e.Offset, max(c.highest, e.Offset)
 	})
 }

@@ -31,7 +31,7 @@ func (p *Partition) FirstPossibleOffset() int64 {
 // KnewCommitAtPromotion reports whether a group's offset on the source was known at the promotion.
 func (p *Partition) KnewCommitAtPromotion(group string, offset int64) bool {
 	c := p.commits[group]
-	return c != nil && (c.done == offset || c.seen == offset)
+	return c != nil && (c.confirmed == offset || c.seen == offset)
 }
 
 // Trimmed says that the source has no records below the offset SkippedBelow, and that the copy had not come that far.
@@ -148,7 +148,7 @@ func (e *Forget) apply(s *State, _ position) error {
 func (p *Partition) EntriesToWithdrawCommit(name cluster.Partition, group string, offset int64) []Entry {
 	entries := []Entry{&Forget{name, group}}
 	if c := p.commits[group]; c != nil {
-		for _, earlier := range c.unknown {
+		for _, earlier := range c.possible {
 			entries = append(entries, &Commit{name, group, earlier, false})
 		}
 	}

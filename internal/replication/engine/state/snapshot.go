@@ -66,13 +66,13 @@ func (p *Partition) entries(name cluster.Partition) []Entry {
 		all = append(all, &Stale{name})
 	}
 	for group, c := range p.commits {
-		if c.highest > c.done {
+		if c.highest > c.confirmed {
 			all = append(all, &Commit{name, group, c.highest, true})
 		}
-		if c.done >= 0 {
-			all = append(all, &Commit{name, group, c.done, true})
+		if c.confirmed >= 0 {
+			all = append(all, &Commit{name, group, c.confirmed, true})
 		}
-		for _, offset := range c.unknown {
+		for _, offset := range c.possible {
 			all = append(all, &Commit{name, group, offset, false})
 		}
 		if c.seen >= 0 {

@@ -1,5 +1,5 @@
-// Package audit compares the records of a replica with those of its source, in the background. Nothing else would
-// notice if the replica lost or changed a record in the middle of a log. Each partition of the replica is a mirror,
+// Package audit compares the records of a mirroring run's target with those of its source, in the background. Nothing else would
+// notice if the target lost or changed a record in the middle of a log. Each of its partitions is a mirror,
 // which keeps the source's offsets, and has a job, which copies its records.
 //
 // A pass compares one whole partition, up to the source's last stable offset when the pass began. That can take long,
@@ -7,8 +7,8 @@
 // Package act calls [Auditor.Review] every few seconds, while no records are being copied. Review collects the results
 // of the last turn, and starts the next.
 //
-// The progress and any mismatch are stored as notes, which are named values in the state topic. The replica's status is
-// computed from them, and after a restart the replica continues each pass where it was. A partition rests for an hour
+// The progress and any mismatch are stored as notes, which are named values in the state topic. The run's status is
+// computed from them, and after a restart the run continues each pass where it was. A partition rests for an hour
 // between two passes, but not across a restart, because the target may have been repaired meanwhile.
 package audit
 

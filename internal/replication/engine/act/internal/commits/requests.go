@@ -29,7 +29,7 @@ type sender struct {
 type sendFunc func(ctx context.Context, target *cluster.Cluster, i int) error
 
 // sendAll calls send for each index below count, and returns the error of each call. That can take long, so it goes
-// through RunSlowRequests, which lets a replica keep copying records meanwhile.
+// through RunSlowRequests, which lets a mirroring run keep copying records meanwhile.
 func (s *sender) sendAll(ctx context.Context, snapshot *observe.Snapshot, count int, send sendFunc) ([]error, error) {
 	clientCount := min(1+count/requestsPerClient, maxClients)
 	for len(s.clients) < clientCount {

@@ -64,8 +64,9 @@ func (m *Machine) CheckedEpoch() int32 { return m.checkedEpoch }
 // OffsetReachedInEpoch returns an offset that the source's log is known to have reached in the CheckedEpoch. If the
 // source later says that this epoch ended earlier, it has lost records.
 //
-// The offset is usually the position. But say that this run has seen the source's log only up to 100, when a killed run's
-// delayed import reaches the mirror and moves the position to 110. Then only 100 is certain for this epoch.
+// The offset is usually the position, but the position can be ahead of what this run has seen. Say that an earlier run
+// sends the records up to 110, and is killed. This run sees the source's log end at 100. Then the earlier run's request
+// reaches the mirror, and moves the position to 110. Those ten records may be from an older epoch, so the result is 100.
 func (m *Machine) OffsetReachedInEpoch() int64 { return min(m.highestLastStable, m.position()) }
 
 // Checked is the outcome of a check. The Result has a StopCause if the source has lost its tail. It is Inconclusive if
@@ -80,6 +81,8 @@ func (e Checked) apply(m *Machine, now time.Time) Actions {
 		return m.abandon(e.Result.StopCause)
 	}
 	var actions Actions
+	// At a run's first check, and at every check of a source without leader epochs, there is no earlier epoch to compare
+	// with. In both cases the source may have restarted unnoticed.
 	mayHaveRestarted := !m.knowsEpoch() || m.checkedEpoch != e.Source.LeaderEpoch
 	if e.Result.Inconclusive && mayHaveRestarted {
 		// This check cannot rule out a lost tail, but a comparison of all keys on both sides can.
