@@ -16,7 +16,6 @@ import (
 
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/backend/iggy"
-	"github.com/iggykafka/gateway/core/backend/iggy/client"
 	"github.com/iggykafka/gateway/core/security"
 	"github.com/iggykafka/gateway/internal/util/tasks"
 )
@@ -123,7 +122,7 @@ func New(server Server, cfg Config, log *zap.Logger) *Authorizer {
 // which case everything would be denied. An unreachable server is not an error,
 // because lookups are retried.
 func (a *Authorizer) Check(ctx context.Context) error {
-	if _, err := a.server.UserNames(ctx); client.Code(err) == ierror.UnauthorizedCode {
+	if _, err := a.server.UserNames(ctx); iggy.ErrorCode(err) == ierror.UnauthorizedCode {
 		return errors.New("authorization.authorizer: iggy: the gateway's user in the Iggy server, iggy.username, needs the permission read_users")
 	}
 	return nil
@@ -244,7 +243,7 @@ func (a *Authorizer) refresh(ctx context.Context, user string) {
 func (a *Authorizer) fetchGrants(ctx context.Context, name string) (*grants, error) {
 	user, err := a.server.User(ctx, name)
 	switch {
-	case errors.Is(err, client.ErrNoUser):
+	case errors.Is(err, iggy.ErrNoUser):
 		return noGrants, nil
 	case err != nil:
 		return nil, err
@@ -263,7 +262,7 @@ func (a *Authorizer) fetchGrants(ctx context.Context, name string) (*grants, err
 // isRejection reports whether an error is a rejection by the server, as opposed to
 // an outage.
 func isRejection(err error) bool {
-	return client.Code(err) != 0 && !errors.Is(err, backend.ErrUnavailable) // Code is 0 unless the server sent an error
+	return iggy.ErrorCode(err) != 0 && !errors.Is(err, backend.ErrUnavailable) // Code is 0 unless the server sent an error
 }
 
 // logRejection logs a lookup that the server rejected, at most once per

@@ -11,7 +11,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/iggykafka/gateway/core/backend/iggy"
-	"github.com/iggykafka/gateway/core/backend/iggy/client"
 	"github.com/iggykafka/gateway/core/security"
 	"github.com/iggykafka/gateway/security/acls"
 )
@@ -71,7 +70,7 @@ func (a *Authorizer) listAll(ctx context.Context) ([]security.ACL, error) {
 	for _, name := range names {
 		user, err := a.server.User(ctx, name)
 		switch {
-		case errors.Is(err, client.ErrNoUser):
+		case errors.Is(err, iggy.ErrNoUser):
 			continue // the user was deleted meanwhile
 		case err != nil:
 			return nil, a.listingError(err)

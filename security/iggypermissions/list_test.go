@@ -16,7 +16,6 @@ import (
 
 	"github.com/iggykafka/gateway/core/backend/embedded/embeddedtest"
 	"github.com/iggykafka/gateway/core/backend/iggy"
-	"github.com/iggykafka/gateway/core/backend/iggy/client"
 	"github.com/iggykafka/gateway/core/security"
 	"github.com/iggykafka/gateway/security/acls"
 )
@@ -44,7 +43,7 @@ func (f *fake) User(_ context.Context, name string) (iggcon.UserInfoDetails, err
 	}
 	p, ok := f.users[name]
 	if !ok {
-		return iggcon.UserInfoDetails{}, client.ErrNoUser
+		return iggcon.UserInfoDetails{}, iggy.ErrNoUser
 	}
 	return iggcon.UserInfoDetails{UserInfo: iggcon.UserInfo{Username: name}, Permissions: p}, nil
 }

@@ -20,7 +20,6 @@ import (
 
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/backend/iggy"
-	"github.com/iggykafka/gateway/core/backend/iggy/client"
 	"github.com/iggykafka/gateway/core/backend/iggy/iggytest"
 	"github.com/iggykafka/gateway/core/security"
 	"github.com/iggykafka/gateway/core/topicconfig"
@@ -298,7 +297,7 @@ func TestUsersChange(t *testing.T) {
 		require.NoError(t, root.DeleteUser(id(t, "alice")))
 		require.False(t, reads("mine"))
 		_, err = s.User(t.Context(), "alice")
-		require.ErrorIs(t, err, client.ErrNoUser)
+		require.ErrorIs(t, err, iggy.ErrNoUser)
 	})
 }
 

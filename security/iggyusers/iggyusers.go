@@ -10,7 +10,7 @@ import (
 	"golang.org/x/sync/singleflight"
 	"golang.org/x/time/rate"
 
-	"github.com/iggykafka/gateway/core/backend/iggy/client"
+	"github.com/iggykafka/gateway/core/backend/iggy"
 	"github.com/iggykafka/gateway/core/sasl"
 	"github.com/iggykafka/gateway/core/security"
 	"github.com/iggykafka/gateway/internal/util/backoff"
@@ -36,7 +36,7 @@ const (
 )
 
 // Server checks passwords; *iggy.Store implements it. CheckPassword fails with
-// client.ErrWrongPassword or client.ErrInactive. Any other error means that the
+// iggy.ErrWrongPassword or iggy.ErrInactive. Any other error means that the
 // password could not be checked. It returns no later than when ctx is done.
 type Server interface {
 	CheckPassword(ctx context.Context, user, password string) error
@@ -108,11 +108,11 @@ func (p *Passwords) check(ctx context.Context, began time.Time, user, password s
 // It delays a rejection until minRejectionTime has passed since began.
 func (p *Passwords) verifyError(ctx context.Context, began time.Time, err error) error {
 	switch {
-	case errors.Is(err, client.ErrWrongPassword):
+	case errors.Is(err, iggy.ErrWrongPassword):
 		// The audit log should show that Iggy checked the password, because a password
 		// that was set for SCRAM does not work here.
 		err = fmt.Errorf("%w in the Iggy server", plain.ErrWrong)
-	case errors.Is(err, client.ErrInactive):
+	case errors.Is(err, iggy.ErrInactive):
 		err = fmt.Errorf("%w: %w", plain.ErrWrong, err)
 	default:
 		return err
@@ -163,9 +163,9 @@ func (p *Passwords) updateCache(user string, hash passwordcache.Digest, began ti
 	switch {
 	case err == nil && p.cfg.CacheTime > 0:
 		p.cache.Remember(user, hash, began.Add(p.cfg.CacheTime))
-	case errors.Is(err, client.ErrInactive):
+	case errors.Is(err, iggy.ErrInactive):
 		p.cache.ForgetUser(user)
-	case errors.Is(err, client.ErrWrongPassword):
+	case errors.Is(err, iggy.ErrWrongPassword):
 		p.cache.Forget(user, hash)
 	}
 }

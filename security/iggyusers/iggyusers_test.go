@@ -12,7 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/iggykafka/gateway/core/backend"
-	"github.com/iggykafka/gateway/core/backend/iggy/client"
+	"github.com/iggykafka/gateway/core/backend/iggy"
 	"github.com/iggykafka/gateway/core/backend/iggy/iggytest"
 	"github.com/iggykafka/gateway/core/security"
 	"github.com/iggykafka/gateway/security/plain"
@@ -52,9 +52,9 @@ func (f *fake) CheckPassword(ctx context.Context, user, password string) error {
 	case f.err != nil:
 		return f.err
 	case f.inactive[user]:
-		return client.ErrInactive
+		return iggy.ErrInactive
 	case password == "" || f.passwords[user] != password:
-		return client.ErrWrongPassword
+		return iggy.ErrWrongPassword
 	}
 	return nil
 }
@@ -150,7 +150,7 @@ func TestDeletedAndInactive(t *testing.T) {
 		require.NoError(t, p.try(t, "alice", "secret"), "not forgotten yet")
 		err := p.try(t, "alice", "another")
 		require.ErrorIs(t, err, plain.ErrWrong)
-		require.ErrorIs(t, err, client.ErrInactive, "the audit tells")
+		require.ErrorIs(t, err, iggy.ErrInactive, "the audit tells")
 		require.ErrorIs(t, p.try(t, "alice", "secret"), plain.ErrWrong)
 
 		f.set(func() { clear(f.inactive) })

@@ -10,8 +10,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/iggykafka/gateway/core/backend"
-	"github.com/iggykafka/gateway/core/backend/iggy/client"
 	"github.com/iggykafka/gateway/core/backend/iggy/iggytest"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
 )
 
 func TestStressConformOnRealCluster(t *testing.T) {
@@ -23,7 +23,7 @@ func TestStressConformOnRealCluster(t *testing.T) {
 func TestStressRestartOfAllNodesLosesNothingSilently(t *testing.T) {
 	c := iggytest.RealCluster(t)
 	b := newBox(t, seeds{address: c.Address()}, func(cfg *Config) {
-		cfg.Connections, cfg.CacheBytes = client.Connections{Send: 1, Poll: 1, Admin: 1}, 0
+		cfg.Connections, cfg.CacheBytes = driver.Connections{Send: 1, Poll: 1, Admin: 1}, 0
 		cfg.RequestTimeout, cfg.LeaseTime = 3*time.Second, 5*time.Minute
 	})
 	p := b.create("t")

@@ -11,8 +11,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/iggykafka/gateway/core/backend"
-	"github.com/iggykafka/gateway/core/backend/iggy/client"
 	"github.com/iggykafka/gateway/core/backend/iggy/iggytest"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/faketest"
 )
 
@@ -40,7 +40,7 @@ func TestLogDir(t *testing.T) {
 		"huge":           {stats: iggcon.Stats{TotalDiskSpace: math.MaxUint64, FreeDiskSpace: math.MaxUint64}, total: math.MaxInt64, usable: math.MaxInt64},
 		"not told":       {total: -1, usable: -1},
 		"not allowed":    {err: ierror.ErrUnauthorized, total: -1, usable: -1},
-		"cannot be read": {err: errors.Join(backend.ErrUnavailable, client.ErrBadReply), total: -1, usable: -1},
+		"cannot be read": {err: errors.Join(backend.ErrUnavailable, driver.ErrBadReply), total: -1, usable: -1},
 	} {
 		d.stats, d.err = c.stats, c.err
 		dir, err := f.LogDir(t.Context())

@@ -10,7 +10,6 @@ import (
 	"github.com/stretchr/testify/require"
 	"go.uber.org/zap"
 
-	"github.com/iggykafka/gateway/core/backend/iggy/client"
 	"github.com/iggykafka/gateway/core/backend/iggy/iggytest"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
 )
@@ -36,7 +35,7 @@ func eachDriver(t *testing.T, test func(t *testing.T, d driver.Driver, at driver
 	iggytest.EachVersion(t, func(t *testing.T, start iggytest.Start) {
 		cfg := DefaultConfig()
 		cfg.Address, cfg.Username, cfg.Password = start(t).Address(), iggytest.Username, iggytest.Password
-		cfg.RequestTimeout, cfg.ConnectTimeout, cfg.Connections = soon, soon, client.Connections{Send: 2, Poll: 2, Admin: 1}
+		cfg.RequestTimeout, cfg.ConnectTimeout, cfg.Connections = soon, soon, driver.Connections{Send: 2, Poll: 2, Admin: 1}
 		d, err := dial(t.Context(), cfg, Options{Log: zap.NewNop()})
 		require.NoError(t, err)
 		require.NoError(t, d.Start(t.Context()))

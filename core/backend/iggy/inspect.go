@@ -8,7 +8,6 @@ import (
 
 	"go.uber.org/zap"
 
-	"github.com/iggykafka/gateway/core/backend/iggy/client"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/catalog"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/transport"
@@ -122,7 +121,7 @@ func connectOnce(ctx context.Context, cfg Config, log *zap.Logger) (driver.Drive
 func connectOnceWith(ctx context.Context, cfg Config, opts Options) (driver.Driver, error) {
 	ctx, cancel := context.WithTimeout(ctx, cfg.ConnectTimeout+inspectGrace)
 	defer cancel()
-	cfg.Connections, cfg.InternalStream = client.Connections{Send: 1, Poll: 1, Admin: 1}, ""
+	cfg.Connections, cfg.InternalStream = driver.Connections{Send: 1, Poll: 1, Admin: 1}, ""
 	if err := cfg.Config.Validate(); err != nil {
 		return nil, err
 	}

@@ -4,9 +4,23 @@ import (
 	"context"
 
 	iggcon "github.com/apache/iggy/foreign/go/contracts"
+	ierror "github.com/apache/iggy/foreign/go/errors"
 
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
 )
+
+// These are errors of [Store.User] and [Store.CheckPassword].
+var (
+	// ErrNoUser means that the server has no user with that name.
+	ErrNoUser = driver.ErrNoUser
+	// ErrWrongPassword means that the password is wrong, or that the user does not exist.
+	ErrWrongPassword = driver.ErrWrongPassword
+	// ErrInactive means that the user is deactivated. The server reports this even for a wrong password.
+	ErrInactive = driver.ErrInactive
+)
+
+// ErrorCode returns the code with which the Iggy server has rejected a request, or 0 for any other error.
+func ErrorCode(err error) ierror.Code { return driver.Code(err) }
 
 // Place identifies an Iggy topic by the numeric IDs of its stream and of itself, which is how Iggy's
 // permissions refer to it.
@@ -23,9 +37,9 @@ type Places struct {
 	Topics map[Place]string
 }
 
-// User returns a user of the Iggy server with its permissions. It returns client.ErrNoUser if there is no such
+// User returns a user of the Iggy server with its permissions. It returns ErrNoUser if there is no such
 // user, and backend.ErrUnavailable if the server cannot be asked. If the gateway's own user lacks the
-// permission read_users, client.Code returns 41 for the error.
+// permission read_users, ErrorCode returns 41 for the error.
 func (s *Store) User(ctx context.Context, name string) (iggcon.UserInfoDetails, error) {
 	if err := s.serving(); err != nil {
 		return iggcon.UserInfoDetails{}, err
@@ -42,8 +56,8 @@ func (s *Store) UserNames(ctx context.Context) ([]string, error) {
 	return s.server.UserNames(ctx)
 }
 
-// CheckPassword verifies a user's password with the Iggy server. It returns client.ErrWrongPassword for a
-// wrong password or an unknown user, and client.ErrInactive for a deactivated user. Any other error means that
+// CheckPassword verifies a user's password with the Iggy server. It returns ErrWrongPassword for a
+// wrong password or an unknown user, and ErrInactive for a deactivated user. Any other error means that
 // the password could not be checked.
 func (s *Store) CheckPassword(ctx context.Context, name, password string) error {
 	if err := s.serving(); err != nil {

@@ -12,21 +12,21 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/iggykafka/gateway/core/backend"
-	"github.com/iggykafka/gateway/core/backend/iggy/client"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/faketest"
 )
 
 // diskServer says how large things are.
 type diskServer struct {
 	faketest.Admin
-	details iggcon.TopicDetails
+	details driver.TopicDetails
 	err     error
 	asked   int
 }
 
-func (d *diskServer) Topic(context.Context, client.Topic) (*iggcon.TopicDetails, error) {
+func (d *diskServer) Topic(context.Context, driver.Topic) (driver.TopicDetails, error) {
 	d.asked++
-	return &d.details, d.err
+	return d.details, d.err
 }
 
 func newDisk(t *testing.T, partitions int32) (*fakes, *diskServer, backend.Topic) {

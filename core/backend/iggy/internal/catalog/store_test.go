@@ -10,7 +10,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/iggykafka/gateway/core/backend"
-	"github.com/iggykafka/gateway/core/backend/iggy/client"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/diskguard"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/faketest"
@@ -92,7 +91,7 @@ func (f *fakes) age() {
 // settings returns the retention of a topic in the server.
 func (f *fakes) settings(name string) driver.Retention {
 	f.Helper()
-	t, err := f.Server.Topic(context.Background(), client.Topic{Stream: "kafka", Name: name})
+	t, err := f.Server.Topic(context.Background(), driver.Topic{Stream: "kafka", Name: name})
 	require.NoError(f, err, name)
 	return limits(t.MessageExpiry, t.MaxTopicSize)
 }

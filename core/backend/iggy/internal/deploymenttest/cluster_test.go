@@ -20,8 +20,8 @@ import (
 	"github.com/iggykafka/gateway/coordinator"
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/backend/iggy"
-	"github.com/iggykafka/gateway/core/backend/iggy/client"
 	"github.com/iggykafka/gateway/core/backend/iggy/iggytest"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
 	"github.com/iggykafka/gateway/internal/test/sim"
 )
 
@@ -66,7 +66,7 @@ var shortLease = configure(func(c *app.Config) { c.Iggy.LeaseTime = 4 * time.Sec
 
 func newCluster(t *testing.T, options ...option) *cluster {
 	spec := sim.Spec{Mode: sim.Active, Iggy: iggytest.V09, Configure: func(c *app.Config) {
-		c.Iggy.LeaseTime, c.Iggy.Connections = lease, client.Connections{Send: 2, Poll: 2, Admin: 1}
+		c.Iggy.LeaseTime, c.Iggy.Connections = lease, driver.Connections{Send: 2, Poll: 2, Admin: 1}
 		c.ScaleOut.Listen = ":9645" // a restarted gateway has the same address
 	}}
 	for _, o := range options {

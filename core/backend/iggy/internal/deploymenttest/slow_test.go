@@ -21,7 +21,6 @@ import (
 	"github.com/iggykafka/gateway/app"
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/backend/iggy"
-	"github.com/iggykafka/gateway/core/backend/iggy/client"
 	"github.com/iggykafka/gateway/core/backend/iggy/iggytest"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
 	"github.com/iggykafka/gateway/internal/storage/format"
@@ -64,7 +63,7 @@ func (c *cluster) deploy(mode sim.Mode) (controller *node, partitions []backend.
 func inMode(mode sim.Mode) option {
 	return func(s *sim.Spec) {
 		s.Mode = mode
-		configure(func(c *app.Config) { c.Iggy.Connections = client.Connections{Send: 4, Poll: 4, Admin: 2} })(s)
+		configure(func(c *app.Config) { c.Iggy.Connections = driver.Connections{Send: 4, Poll: 4, Admin: 2} })(s)
 	}
 }
 

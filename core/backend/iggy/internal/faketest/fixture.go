@@ -23,7 +23,7 @@ type Store interface {
 type Fixture struct {
 	Server  *Server
 	Journal *Journal
-	Wire    *Client // of the latest Dial
+	Wire    *Driver // of the latest Dial
 	Logger  *zap.Logger
 	Logged  *observer.ObservedLogs
 
@@ -52,11 +52,10 @@ func (f *Fixture) Restart() {
 	f.store = f.open()
 }
 
-// Dial returns a driver with a new client of the server. It keeps that client in Wire, so that a test can replace its
-// halves.
+// Dial returns a new driver for the server. It keeps it in Wire, so that a test can replace its halves.
 func (f *Fixture) Dial() driver.Driver {
-	f.Wire = &Client{Writer: f.Server, Admin: f.Server}
-	return Driver(f.Wire)
+	f.Wire = &Driver{Messages: f.Server, Admin: f.Server}
+	return f.Wire
 }
 
 // NewConfigs returns the topic configs of a gateway that has just started.

@@ -17,7 +17,6 @@ import (
 	ierror "github.com/apache/iggy/foreign/go/errors"
 	"go.uber.org/zap"
 
-	"github.com/iggykafka/gateway/core/backend/iggy/client"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/catalog"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
 )
@@ -38,7 +37,7 @@ type Finding struct {
 // Inspector runs checks against one server.
 type Inspector struct {
 	Server         driver.Driver
-	Client         client.Config
+	Client         driver.Config
 	Names          catalog.Names
 	InternalStream string
 	// Durability is what the configuration asks for.

@@ -7,7 +7,7 @@ import (
 	iggcon "github.com/apache/iggy/foreign/go/contracts"
 	"github.com/stretchr/testify/require"
 
-	"github.com/iggykafka/gateway/core/backend/iggy/client"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/faketest"
 )
 
@@ -25,7 +25,7 @@ func TestCheckBesideOthersThatWrite(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			saved, err := Inspector{InternalStream: "internal", Server: faketest.Driver(&one.server)}.savesBeforeResponse(t.Context())
+			saved, err := Inspector{InternalStream: "internal", Server: &faketest.Driver{Messages: &one.server, Admin: &one.server}}.savesBeforeResponse(t.Context())
 			require.NoError(t, err)
 			require.Equal(t, one.saved, saved)
 		})
@@ -35,20 +35,20 @@ func TestCheckBesideOthersThatWrite(t *testing.T) {
 // lateServer writes what it was sent once that is more than it keeps, and others, in
 // bytes, with the first message.
 type lateServer struct {
-	faketest.FullClient          // what is not asked for
+	*faketest.Server             // what is not asked for
 	keeps, others, kept, written int
 }
 
-func (s *lateServer) Topics(context.Context, string) ([]iggcon.Topic, error) {
-	return []iggcon.Topic{{Name: probeTopic}}, nil
+func (s *lateServer) Topics(context.Context, string) ([]driver.TopicInfo, error) {
+	return []driver.TopicInfo{{Topic: iggcon.Topic{Name: probeTopic}}}, nil
 }
 
 func (s *lateServer) Stats(context.Context) (*iggcon.Stats, error) {
 	return &iggcon.Stats{WrittenBytes: uint64(s.written)}, nil
 }
 
-func (s *lateServer) Send(_ context.Context, _ client.Topic, _ uint32, messages []iggcon.IggyMessage) error {
-	for _, m := range messages {
+func (s *lateServer) SendOn(_ context.Context, _ uint64, _ driver.Topic, _ uint32, runs ...*driver.Run) (uint64, error) {
+	for _, m := range faketest.Sent(runs) {
 		s.kept += len(m.Payload)
 	}
 	s.written += s.others
@@ -57,5 +57,5 @@ func (s *lateServer) Send(_ context.Context, _ client.Topic, _ uint32, messages 
 		s.written += s.kept
 		s.kept = 0
 	}
-	return nil
+	return 1, nil
 }

@@ -6,10 +6,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/iggykafka/gateway/core/backend/iggy/client"
 	"github.com/iggykafka/gateway/core/backend/iggy/iggytest"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
-	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/clientdriver"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/v08"
 )
 
@@ -28,10 +26,10 @@ func TestCheckOfSaving(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			cfg := client.DefaultConfig()
+			cfg := driver.DefaultConfig()
 			cfg.Address, cfg.Username, cfg.Password = iggytest.Real(t, one.opts...).Address(), iggytest.Username, iggytest.Password
 			cfg.RequestTimeout, cfg.ConnectTimeout = time.Minute, time.Minute
-			server, err := v08.New(clientdriver.Config(cfg), driver.Options{})
+			server, err := v08.New(cfg, driver.Options{})
 			require.NoError(t, err)
 			require.NoError(t, server.Start(t.Context()))
 			defer server.Close()

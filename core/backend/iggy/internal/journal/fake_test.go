@@ -3,6 +3,7 @@ package journal
 import (
 	"context"
 	"fmt"
+	"io"
 	"math"
 	"sync"
 	"time"
@@ -11,7 +12,8 @@ import (
 	ierror "github.com/apache/iggy/foreign/go/errors"
 
 	"github.com/iggykafka/gateway/core/backend"
-	"github.com/iggykafka/gateway/core/backend/iggy/client"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/v08"
 )
 
 // fakeServer keeps streams in memory, with the manners of the real server.
@@ -54,7 +56,7 @@ const (
 	inTransit        // the server does it only when the test calls deliver
 )
 
-// fakeClient is a Client of a fakeServer.
+// fakeClient is a driver.Storage for a fakeServer.
 type fakeClient struct {
 	server *fakeServer
 	local  string
@@ -69,6 +71,8 @@ type fakeClient struct {
 	blind bool
 	// deliver executes the last request with the fault inTransit.
 	deliver func() error
+	// settle is the Settle of its unanswered requests.
+	settle func(context.Context) error
 }
 
 func (s *fakeServer) connect() *fakeClient {
@@ -76,6 +80,7 @@ func (s *fakeServer) connect() *fakeClient {
 	defer s.mu.Unlock()
 	s.ports++
 	c := &fakeClient{server: s, local: fmt.Sprintf("127.0.0.1:%d", 10_000+s.ports)}
+	c.settle = c.awaitLate
 	s.clients[c] = true
 	return c
 }
@@ -121,7 +126,7 @@ func (c *fakeClient) do(op string, changes bool, run func() error) error {
 	}
 	lost := func() error {
 		if changes {
-			return &client.Lost{}
+			return &driver.Unanswered{Cause: io.ErrUnexpectedEOF, Settle: c.settle}
 		}
 		return backend.ErrUnavailable
 	}
@@ -147,7 +152,7 @@ func (c *fakeClient) do(op string, changes bool, run func() error) error {
 	return locked()
 }
 
-func (c *fakeClient) Settle(context.Context, *client.Lost) error {
+func (c *fakeClient) awaitLate(context.Context) error {
 	c.runLate()
 	c.mu.Lock()
 	dead := c.dead
@@ -169,15 +174,27 @@ func (c *fakeClient) runLate() {
 	}
 }
 
-func (s *fakeServer) topic(t client.Topic) (*fakeTopic, error) {
+func (s *fakeServer) topic(t driver.Topic) (*fakeTopic, error) {
 	if topic := s.streams[t.Stream][t.Name]; topic != nil {
 		return topic, nil
 	}
 	return nil, ierror.ErrTopicIdNotFound
 }
 
-func (c *fakeClient) Send(_ context.Context, t client.Topic, _ uint32, messages []iggcon.IggyMessage) error {
-	return c.do("send", true, func() error {
+func (c *fakeClient) Capabilities() driver.Capabilities { return v08.Capabilities(c, c) }
+
+// copyRuns returns the messages of runs in memory of their own, because the sender reuses the runs.
+func copyRuns(runs []*driver.Run) *driver.Run {
+	var messages []iggcon.IggyMessage
+	for _, run := range runs {
+		messages = append(messages, run.Messages()...)
+	}
+	return driver.Encode(v08.Layout{}, messages)
+}
+
+func (c *fakeClient) Send(_ context.Context, t driver.Topic, _ uint32, runs ...*driver.Run) (driver.Receipt, error) {
+	messages := copyRuns(runs).Messages()
+	return driver.Receipt{}, c.do("send", true, func() error {
 		topic, err := c.server.topic(t)
 		if err != nil {
 			return err
@@ -191,8 +208,8 @@ func (c *fakeClient) Send(_ context.Context, t client.Topic, _ uint32, messages 
 	})
 }
 
-func (c *fakeClient) Poll(_ context.Context, t client.Topic, _ uint32, from iggcon.PollingStrategy, count uint32) (client.Polled, error) {
-	var p client.Polled
+func (c *fakeClient) Poll(_ context.Context, t driver.Topic, _ uint32, from iggcon.PollingStrategy, count uint32) (driver.Polled, error) {
+	var p driver.Polled
 	err := c.do("poll", false, func() error {
 		topic, err := c.server.topic(t)
 		if err != nil {
@@ -226,23 +243,23 @@ func (c *fakeClient) EnsureStream(_ context.Context, name string) (iggcon.Stream
 	})
 }
 
-func (c *fakeClient) Topics(_ context.Context, stream string) ([]iggcon.Topic, error) {
-	var topics []iggcon.Topic
+func (c *fakeClient) Topics(_ context.Context, stream string) ([]driver.TopicInfo, error) {
+	var topics []driver.TopicInfo
 	err := c.do("topics", false, func() error {
 		for name, topic := range c.server.streams[stream] {
-			topics = append(topics, iggcon.Topic{Name: name, CreatedAt: topic.created})
+			topics = append(topics, driver.TopicInfo{Topic: iggcon.Topic{Name: name, CreatedAt: topic.created}})
 		}
 		return nil
 	})
 	return topics, err
 }
 
-func (c *fakeClient) Topic(context.Context, client.Topic) (*iggcon.TopicDetails, error) {
+func (c *fakeClient) Topic(context.Context, driver.Topic) (driver.TopicDetails, error) {
 	panic("not used")
 }
 
-func (c *fakeClient) CreateTopic(_ context.Context, t client.Topic, s client.TopicSettings) (*iggcon.TopicDetails, error) {
-	return nil, c.do("create", true, func() error {
+func (c *fakeClient) CreateTopic(_ context.Context, t driver.Topic, s driver.TopicSettings) error {
+	return c.do("create", true, func() error {
 		if s.Partitions != 1 || s.MaxSize != math.MaxUint64 || s.Expiry != iggcon.IggyExpiryNeverExpire {
 			return ierror.ErrInvalidCommand
 		}
@@ -254,13 +271,13 @@ func (c *fakeClient) CreateTopic(_ context.Context, t client.Topic, s client.Top
 	})
 }
 
-func (c *fakeClient) UpdateTopic(context.Context, client.Topic, iggcon.Duration, uint64) error {
+func (c *fakeClient) UpdateTopic(context.Context, driver.Topic, driver.Retention) error {
 	panic("not used")
 }
 
-func (c *fakeClient) AddPartitions(context.Context, client.Topic, uint32) error { panic("not used") }
+func (c *fakeClient) AddPartitions(context.Context, driver.Topic, uint32) error { panic("not used") }
 
-func (c *fakeClient) DeleteTopic(_ context.Context, t client.Topic) error {
+func (c *fakeClient) DeleteTopic(_ context.Context, t driver.Topic) error {
 	return c.do("delete", true, func() error {
 		_, err := c.server.topic(t)
 		delete(c.server.streams[t.Stream], t.Name)

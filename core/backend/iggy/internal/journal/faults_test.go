@@ -11,7 +11,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/iggykafka/gateway/core/backend"
-	"github.com/iggykafka/gateway/core/backend/iggy/client"
 	"github.com/iggykafka/gateway/internal/test/tier"
 )
 
@@ -229,7 +228,7 @@ func crash(t *testing.T, s *fakeServer, n int, f fault) crashed {
 	go func() {
 		told := outcomes{}
 		defer func() { ended <- told }()
-		j, err := Open(ctx, ghost{c}, runOptions())
+		j, err := Open(ctx, ghost(c), runOptions())
 		if err != nil {
 			return
 		}
@@ -245,18 +244,19 @@ func crash(t *testing.T, s *fakeServer, n int, f fault) crashed {
 	return crashed{told, c.runLate}
 }
 
-// ghost is a client whose late request is executed after its death.
-type ghost struct{ *fakeClient }
-
-func (g ghost) Settle(ctx context.Context, _ *client.Lost) error {
-	g.mu.Lock()
-	dead := g.dead
-	g.mu.Unlock()
-	if !dead {
-		return nil
+// ghost makes the server execute a client's late request only after the client's death.
+func ghost(c *fakeClient) *fakeClient {
+	c.settle = func(ctx context.Context) error {
+		c.mu.Lock()
+		dead := c.dead
+		c.mu.Unlock()
+		if !dead {
+			return nil
+		}
+		<-ctx.Done()
+		return ctx.Err()
 	}
-	<-ctx.Done()
-	return ctx.Err()
+	return c
 }
 
 // A proxy holds a record, and its retry finds no connection. The record arrives before the next commit.

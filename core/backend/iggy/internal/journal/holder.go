@@ -41,7 +41,7 @@ func newHolder(s *stream, opts Options) *holder {
 			id:     opts.ID,
 			held:   lease.New(duration, grace),
 			pace:   &pace{limit: opts.Patience / 2, log: opts.Log},
-			// OpenDriver replaces these two once the journal is open.
+			// Open replaces these two once the journal is open.
 			expired: func() bool { return false },
 			refused: func(error) {},
 		},

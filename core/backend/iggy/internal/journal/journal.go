@@ -10,7 +10,6 @@ import (
 	"github.com/google/uuid"
 
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
-	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/clientdriver"
 	"github.com/iggykafka/gateway/internal/util/tasks"
 )
 
@@ -55,13 +54,7 @@ type Journal struct {
 //
 // It returns *OwnedError if a live gateway owns the journal, and backend.ErrStorage
 // if the log is unreadable or truncated (see Options.AcceptLoss).
-func Open(ctx context.Context, c Client, opts Options) (*Journal, error) {
-	return OpenDriver(ctx, clientdriver.Wrap(c), opts)
-}
-
-// OpenDriver is Open for a server of any supported version. Only the Iggy backend can
-// call it, because drivers are internal.
-func OpenDriver(ctx context.Context, server driver.Storage, opts Options) (*Journal, error) {
+func Open(ctx context.Context, server driver.Storage, opts Options) (*Journal, error) {
 	opts = opts.withDefaults()
 	s := newStream(server, opts)
 	h := newHolder(s, opts)

@@ -14,7 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/iggykafka/gateway/core/backend"
-	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/clientdriver"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
 )
 
 var _ View = (*Journal)(nil)
@@ -24,7 +24,7 @@ func options() Options {
 	return Options{Stream: testStream, Host: "test", PID: 1, WriteBack: -1}
 }
 
-func open(t require.TestingT, c Client, change ...func(*Options)) *Journal {
+func open(t require.TestingT, c driver.Storage, change ...func(*Options)) *Journal {
 	o := options()
 	for _, f := range change {
 		f(&o)
@@ -193,7 +193,7 @@ func TestForeignMessages(t *testing.T) {
 		set(t, j, "a", "1")
 		foreign := newEntry(record{})
 		foreign.payload = []byte("hello")
-		l := newTopicLog(clientdriver.Wrap(c), testStream, 1, nil)
+		l := newTopicLog(c, testStream, 1, nil)
 		_, sendErr := l.send(t.Context(), j.Holder(), []*entry{foreign})
 		require.NoError(t, sendErr)
 		set(t, j, "b", "1")

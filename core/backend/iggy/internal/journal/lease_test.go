@@ -220,7 +220,7 @@ func TestLateCommitIsNoSignOfLife(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newFakeServer()
 		c := s.connect()
-		former := open(t, ghost{c})
+		former := open(t, ghost(c))
 		c.mu.Lock()
 		c.fault = func(int, string) fault {
 			c.dead = true

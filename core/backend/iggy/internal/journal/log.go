@@ -15,17 +15,9 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/iggykafka/gateway/core/backend"
-	"github.com/iggykafka/gateway/core/backend/iggy/client"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
 	"github.com/iggykafka/gateway/internal/util/backoff"
 )
-
-// Client is the server API that a Journal needs.
-type Client interface {
-	client.Data
-	client.Topics
-	client.Peers
-}
 
 const (
 	// replyTarget is the target response size of a replay poll, in bytes.

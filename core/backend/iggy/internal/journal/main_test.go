@@ -12,6 +12,6 @@ import (
 
 func TestMain(m *testing.M) {
 	log.SetOutput(io.Discard)                // the SDK's lines
-	iggytest.SetDefaultVersion(iggytest.V08) // these tests use package client
+	iggytest.SetDefaultVersion(iggytest.V08) // these tests use its driver
 	goleak.VerifyTestMain(m)
 }

@@ -9,13 +9,15 @@ import (
 	"testing"
 	"time"
 
+	iggcon "github.com/apache/iggy/foreign/go/contracts"
 	"github.com/stretchr/testify/require"
 	"go.uber.org/zap"
 	"go.uber.org/zap/zaptest"
 
 	"github.com/iggykafka/gateway/core/backend"
-	"github.com/iggykafka/gateway/core/backend/iggy/client"
 	"github.com/iggykafka/gateway/core/backend/iggy/iggytest"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/v08"
 	"github.com/iggykafka/gateway/internal/util/backoff"
 )
 
@@ -27,20 +29,27 @@ const (
 	largeCommit = 12 << 20
 )
 
-// connect makes a client of a server, as a gateway has one.
-func connect(t testing.TB, server iggytest.Server) *client.Client {
+// connect makes a driver for a server, as a gateway has one.
+func connect(t testing.TB, server iggytest.Server) *v08.Driver {
 	t.Helper()
-	cfg := client.DefaultConfig()
+	cfg := driver.DefaultConfig()
 	cfg.Address, cfg.Username, cfg.Password = server.Address(), iggytest.Username, iggytest.Password
-	cfg.Connections = client.Connections{Send: 1, Poll: 1, Admin: 2}
+	cfg.Connections = driver.Connections{Send: 1, Poll: 1, Admin: 2}
 	cfg.RequestTimeout, cfg.ConnectTimeout = soon, soon
-	c, err := client.New(cfg, client.Options{})
+	c, err := v08.New(cfg, driver.Options{})
 	require.NoError(t, err)
 	t.Cleanup(c.Close)
 	ctx, cancel := context.WithTimeout(context.Background(), soon)
 	defer cancel()
 	require.NoError(t, c.Start(ctx))
 	return c
+}
+
+// sendPayload appends a message to a generation's topic, behind the journal's back.
+func sendPayload(ctx context.Context, server driver.Storage, generation uint64, payload []byte) error {
+	run := driver.Encode(v08.Layout{}, []iggcon.IggyMessage{{Payload: payload}})
+	_, err := server.Send(ctx, driver.Topic{Stream: testStream, Name: topicName(generation)}, 0, run)
+	return err
 }
 
 // onServer sets the options for tests that use sockets and the real clock: warnings

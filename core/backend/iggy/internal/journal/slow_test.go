@@ -20,7 +20,6 @@ import (
 	logs "go.uber.org/zap/zaptest/observer"
 
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
-	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/clientdriver"
 )
 
 // slowDisk delays the response to each write, and counts the sends.
@@ -51,11 +50,11 @@ func (d *slowDisk) DeleteTopic(ctx context.Context, t driver.Topic) error {
 const slowWriteTime = testLease / 5
 
 func openOnDisk(t *testing.T, s *fakeServer, change ...func(*Options)) (*Journal, *slowDisk) {
-	o, disk := options(), &slowDisk{Storage: clientdriver.Wrap(s.connect())}
+	o, disk := options(), &slowDisk{Storage: s.connect()}
 	for _, f := range change {
 		f(&o)
 	}
-	j, err := OpenDriver(t.Context(), disk, o)
+	j, err := Open(t.Context(), disk, o)
 	require.NoError(t, err)
 	return j, disk
 }
@@ -143,10 +142,10 @@ func TestLeaseOutlastsAStagedCreation(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		s, o := newFakeServer(), options()
-		disk := stagingDisk{&slowDisk{Storage: clientdriver.Wrap(s.connect())}}
+		disk := stagingDisk{&slowDisk{Storage: s.connect()}}
 		withGrace(&o)
 		o.FloorRecords = 5
-		j, err := OpenDriver(t.Context(), disk, o)
+		j, err := Open(t.Context(), disk, o)
 		require.NoError(t, err)
 		disk.delay.Store(int64(slowWriteTime))
 		time.Sleep(testLease)

@@ -12,9 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/iggykafka/gateway/core/backend"
-	"github.com/iggykafka/gateway/core/backend/iggy/client"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
-	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/clientdriver"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/v08"
 )
 
@@ -24,9 +22,9 @@ type slowClient struct {
 	delay time.Duration
 }
 
-func (c *slowClient) Send(ctx context.Context, t client.Topic, partition uint32, messages []iggcon.IggyMessage) error {
+func (c *slowClient) Send(ctx context.Context, t driver.Topic, partition uint32, runs ...*driver.Run) (driver.Receipt, error) {
 	defer time.Sleep(c.delay)
-	return c.fakeClient.Send(ctx, t, partition, messages)
+	return c.fakeClient.Send(ctx, t, partition, runs...)
 }
 
 // laggingCluster has polls that lack recent records, and sends that are stored much later
@@ -40,7 +38,7 @@ type laggingCluster struct {
 }
 
 func newLaggingCluster(s *fakeServer, seed uint64) *laggingCluster {
-	return &laggingCluster{Storage: clientdriver.Wrap(s.connect()), server: s, random: rand.New(rand.NewPCG(seed, 0)), synced: map[driver.Topic]uint64{}}
+	return &laggingCluster{Storage: s.connect(), server: s, random: rand.New(rand.NewPCG(seed, 0)), synced: map[driver.Topic]uint64{}}
 }
 
 func (c *laggingCluster) Capabilities() driver.Capabilities {
@@ -50,7 +48,7 @@ func (c *laggingCluster) Capabilities() driver.Capabilities {
 func (c *laggingCluster) end(t driver.Topic) uint64 {
 	c.server.mu.Lock()
 	defer c.server.mu.Unlock()
-	if topic, err := c.server.topic(client.Topic{Stream: t.Stream, Name: t.Name}); err == nil {
+	if topic, err := c.server.topic(t); err == nil {
 		return uint64(len(topic.messages))
 	}
 	return 0
@@ -66,7 +64,7 @@ func (c *laggingCluster) Send(ctx context.Context, t driver.Topic, _ uint32, run
 		c.pending[0]()
 		c.pending = c.pending[1:]
 	}
-	sent := driver.Encode(v08.Layout{}, clientdriver.Messages(runs)) // the caller reuses the runs
+	sent := copyRuns(runs)
 	store := func() { _, _ = c.Storage.Send(ctx, t, 0, sent) }
 	switch c.random.IntN(8) {
 	case 0:
@@ -98,7 +96,7 @@ func (c *laggingCluster) Poll(ctx context.Context, t driver.Topic, _ uint32, fro
 func openCluster(t *testing.T, c *laggingCluster, floorRecords int64) *Journal {
 	o := options()
 	o.LeaseTime, o.Patience, o.FloorRecords = time.Minute, time.Hour, floorRecords
-	j, err := OpenDriver(t.Context(), c, o)
+	j, err := Open(t.Context(), c, o)
 	require.NoError(t, err)
 	return j
 }

@@ -13,7 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/iggykafka/gateway/core/backend"
-	"github.com/iggykafka/gateway/core/backend/iggy/client"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/lease"
 )
 
@@ -22,7 +22,7 @@ const testLease = 4 * time.Second
 func standby(o *Options) { o.Standby, o.LeaseTime = true, testLease }
 
 // standBy opens a journal in the background.
-func standBy(t *testing.T, c Client, change ...func(*Options)) <-chan *Journal {
+func standBy(t *testing.T, c driver.Storage, change ...func(*Options)) <-chan *Journal {
 	o := options()
 	standby(&o)
 	for _, f := range change {
@@ -228,7 +228,7 @@ func TestInterruptedOpenReleasesTheLease(t *testing.T) {
 			}
 			o := options()
 			standby(&o)
-			_, err := Open(ctx, cancelable{c}, o)
+			_, err := Open(ctx, cancelable(c), o)
 			require.Error(t, err)
 
 			began := time.Now()
@@ -238,11 +238,10 @@ func TestInterruptedOpenReleasesTheLease(t *testing.T) {
 	}
 }
 
-// cancelable is a client that does not wait for an outcome after its context has ended.
-type cancelable struct{ *fakeClient }
-
-func (c cancelable) Settle(ctx context.Context, lost *client.Lost) error {
-	return cmp.Or(ctx.Err(), c.fakeClient.Settle(ctx, lost))
+// cancelable makes a client stop waiting for an outcome once its context has ended.
+func cancelable(c *fakeClient) *fakeClient {
+	c.settle = func(ctx context.Context) error { return cmp.Or(ctx.Err(), c.awaitLate(ctx)) }
+	return c
 }
 
 // The log looks released, but the owner whose claim is lost still counts on its lease.

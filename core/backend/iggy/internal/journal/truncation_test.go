@@ -10,11 +10,10 @@ import (
 	"testing/synctest"
 	"time"
 
-	iggcon "github.com/apache/iggy/foreign/go/contracts"
 	"github.com/stretchr/testify/require"
 
 	"github.com/iggykafka/gateway/core/backend"
-	"github.com/iggykafka/gateway/core/backend/iggy/client"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
 )
 
 // interceptor passes the first record of each send to a function, which calls send to store them all.
@@ -23,12 +22,12 @@ type interceptor struct {
 	intercept func(first record, send func())
 }
 
-func (c interceptor) Send(ctx context.Context, t client.Topic, partition uint32, messages []iggcon.IggyMessage) error {
-	first, err := decode(messages[0].Payload)
+func (c interceptor) Send(ctx context.Context, t driver.Topic, partition uint32, runs ...*driver.Run) (receipt driver.Receipt, err error) {
+	first, err := decode(runs[0].Messages()[0].Payload)
 	if err == nil {
-		c.intercept(first, func() { err = c.fakeClient.Send(ctx, t, partition, messages) })
+		c.intercept(first, func() { receipt, err = c.fakeClient.Send(ctx, t, partition, runs...) })
 	}
-	return err
+	return receipt, err
 }
 
 // The server loses the end of a new generation just after the seal, and the owner crashes some sends
@@ -102,8 +101,7 @@ func TestRetriedClaimChecksForLostRecords(t *testing.T) {
 		var once sync.Once
 		j, err := Open(t.Context(), interceptor{s.connect(), func(_ record, send func()) {
 			once.Do(func() {
-				messages := []iggcon.IggyMessage{{Payload: late.encode()}}
-				require.NoError(t, s.connect().Send(t.Context(), client.Topic{Stream: testStream, Name: topicName(1)}, 0, messages))
+				require.NoError(t, sendPayload(t.Context(), s.connect(), 1, late.encode()))
 			})
 			send()
 		}}, o)

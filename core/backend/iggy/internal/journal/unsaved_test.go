@@ -7,11 +7,9 @@ import (
 	"testing"
 	"time"
 
-	iggcon "github.com/apache/iggy/foreign/go/contracts"
 	"github.com/stretchr/testify/require"
 
 	"github.com/iggykafka/gateway/core/backend"
-	"github.com/iggykafka/gateway/core/backend/iggy/client"
 	"github.com/iggykafka/gateway/core/backend/iggy/iggytest"
 )
 
@@ -77,12 +75,11 @@ func TestFullDiskOpensAfterWritesBehindAFailedSend(t *testing.T) {
 				j := open(t, c, onServer(t))
 				set(t, j, "a", "1")
 				require.NoError(t, j.Close())
-				at := client.Topic{Stream: options().Stream, Name: topicName(1)}
 				server.FillDisk()
-				require.Error(t, c.Send(t.Context(), at, 0, []iggcon.IggyMessage{{Payload: oversized}}))
+				require.Error(t, sendPayload(t.Context(), c, 1, oversized))
 				server.FreeDisk()
 				for range 4 {
-					require.NoError(t, c.Send(t.Context(), at, 0, []iggcon.IggyMessage{{Payload: payload}}))
+					require.NoError(t, sendPayload(t.Context(), c, 1, payload))
 				}
 				server.Kill()
 				server.Start()

@@ -75,7 +75,7 @@ func TestStandbyReportsNoLossOnALaggingCluster(t *testing.T) {
 			o.Log = zap.New(core)
 			closed := make(chan error)
 			go func() {
-				j, err := OpenDriver(t.Context(), newLaggingCluster(s, seed), o)
+				j, err := Open(t.Context(), newLaggingCluster(s, seed), o)
 				if err == nil {
 					_ = j.Close() // the cluster may drop its release
 				}

@@ -92,7 +92,7 @@ func TestTruncatedLogIsRefused(t *testing.T) {
 	t.Parallel()
 	for name, notice := range map[string]func(*readerFakes){
 		"while running":   func(*readerFakes) {},
-		"after a restart": func(f *readerFakes) { f.Restart(); f.Wire.Writer = f.records },
+		"after a restart": func(f *readerFakes) { f.Restart(); f.Wire.Messages = f.records },
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

@@ -80,7 +80,7 @@ func TestStartOnANodeThatHasDeletedLess(t *testing.T) {
 			require.EqualValues(t, 6, f.startAt(6))
 			require.Equal(t, c.want, f.startAt(0))
 			f.Restart()
-			f.Wire.Writer = f.records
+			f.Wire.Messages = f.records
 			require.Equal(t, c.want, f.startAt(0), "after a restart")
 			require.False(t, f.part(0).Cleanup().Missing.Any())
 		})
@@ -125,7 +125,7 @@ func TestRecordsThatARequestDeletesWhileIggyLacksThemStayDeleted(t *testing.T) {
 	require.EqualValues(t, 6, start)
 	require.EqualValues(t, 4, f.startAt(0), "only the lost records return")
 	f.Restart()
-	f.Wire.Writer = f.records
+	f.Wire.Messages = f.records
 	require.EqualValues(t, 4, f.startAt(0))
 }
 

@@ -7,11 +7,10 @@ import (
 	"testing/synctest"
 	"time"
 
-	iggcon "github.com/apache/iggy/foreign/go/contracts"
 	"github.com/stretchr/testify/require"
 
 	"github.com/iggykafka/gateway/core/backend"
-	"github.com/iggykafka/gateway/core/backend/iggy/client"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/faketest"
 	"github.com/iggykafka/gateway/core/record/recordtest"
 )
@@ -61,8 +60,8 @@ type detailed struct {
 	records *fakeRecords
 }
 
-func (d *detailed) Topic(_ context.Context, at client.Topic) (*iggcon.TopicDetails, error) {
-	return &iggcon.TopicDetails{Partitions: d.records.describe(5)}, nil
+func (d *detailed) Topic(_ context.Context, at driver.Topic) (driver.TopicDetails, error) {
+	return driver.TopicDetails{Partitions: d.records.describe(5)}, nil
 }
 
 // Who watches a topic that goes is told.

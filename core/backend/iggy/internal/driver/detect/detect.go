@@ -8,7 +8,6 @@ import (
 	"io"
 	"net"
 
-	"github.com/iggykafka/gateway/core/backend/iggy/client"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/transport"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/vsr/codec"
@@ -22,14 +21,14 @@ import (
 // *driver.ConfigError is final. After any other error, the caller can try again.
 //
 // With several addresses, the first server that responds decides.
-func Protocol(ctx context.Context, on network.Network, cfg client.Config) (driver.Protocol, error) {
+func Protocol(ctx context.Context, on network.Network, cfg driver.Config) (driver.Protocol, error) {
 	return transport.First(ctx, cfg.Addresses(), func(ctx context.Context, address string) (driver.Protocol, error) {
 		return protocolAt(ctx, on, address, cfg)
 	})
 }
 
-func protocolAt(ctx context.Context, on network.Network, address string, cfg client.Config) (driver.Protocol, error) {
-	dialer, err := transport.NewDialer(on, address, driver.TLS(cfg.TLS))
+func protocolAt(ctx context.Context, on network.Network, address string, cfg driver.Config) (driver.Protocol, error) {
+	dialer, err := transport.NewDialer(on, address, cfg.TLS)
 	if err != nil {
 		return "", err
 	}

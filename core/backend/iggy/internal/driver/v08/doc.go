@@ -7,6 +7,12 @@
 // Iggy 0.8.0 reuses the IDs of topics and users, so the driver uses names. An update with max_topic_size 0 deletes
 // sealed segments, so the driver never sends 0.
 //
+// # Lost requests
+//
+// A paused server executes the requests in its socket buffer when it resumes, even if the driver has closed the
+// connection long before. The server lists a connection among its clients until it has read it to the end, so
+// driver.Unanswered.Settle waits for the connection to leave that list; see pool.Settler.
+//
 // # Failed writes
 //
 // When a write fails, Iggy returns an error but serves the messages from memory, and never saves them or later

@@ -65,9 +65,9 @@ func lastOfDuplicates(messages []iggcon.IggyMessage, offset uint64) (iggcon.Iggy
 type failedWrites struct{ messages driver.Messages }
 
 func (f failedWrites) Unsaved(ctx context.Context, t driver.Topic, partition uint32, known driver.FailedSend) (uint64, bool, error) {
-	return Tail(func(from iggcon.PollingStrategy, count uint32) (driver.Polled, error) {
+	return tail(func(from iggcon.PollingStrategy, count uint32) (driver.Polled, error) {
 		return f.messages.Poll(ctx, t, partition, from, count)
-	}).Unsaved(known)
+	}).unsaved(known)
 }
 
 // TopicChangeUnsaved recognizes a failed write to the server's state log. The server
@@ -77,9 +77,9 @@ func (failedWrites) TopicChangeUnsaved(err error) bool {
 	return code == ierror.CannotWriteToFileCode || code == ierror.CannotAppendToFileCode || code == ierror.CannotSyncFileCode
 }
 
-// WriteFailure classifies the error of a send. The server writes the segment first, and
+// writeFailure classifies the error of a send. The server writes the segment first, and
 // its index afterwards.
-func WriteFailure(err error) driver.WriteFailure {
+func writeFailure(err error) driver.WriteFailure {
 	switch driver.Code(err) {
 	case ierror.CannotWriteToFileCode:
 		return driver.NothingWritten

@@ -9,14 +9,11 @@ import (
 
 	iggcon "github.com/apache/iggy/foreign/go/contracts"
 	"github.com/stretchr/testify/require"
-	"go.uber.org/goleak"
 	"pgregory.net/rapid"
 
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
 	"github.com/iggykafka/gateway/internal/test/alloctest"
 )
-
-func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 func encodeSend(b []byte, runs ...*driver.Run) []byte {
 	frame, payload := sendFrame(b, driver.Topic{Stream: "s", Name: "t"}, 5, runs)

@@ -51,7 +51,7 @@ func (protocol) Judge(r *pool.Request, response pool.Response) (pool.Verdict, er
 	case outOfStep(code):
 		return pool.AnsweredLast, err
 	// The code is neither a rejection of the send nor a known disk error, so the messages may have been stored.
-	case r.Name == pool.NameSend && !rejectsSend(code) && WriteFailure(err) == driver.NoWriteFailure:
+	case r.Name == pool.NameSend && !rejectsSend(code) && writeFailure(err) == driver.NoWriteFailure:
 		return pool.Undecided, err
 	}
 	return pool.Answered, nil

@@ -2,7 +2,6 @@ package v08
 
 import (
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -10,7 +9,7 @@ import (
 )
 
 func TestSettleTimeout(t *testing.T) {
-	d, err := New(driver.Config{RequestTimeout: time.Second}, driver.Options{})
+	d, err := New(driver.DefaultConfig(), driver.Options{})
 	require.NoError(t, err)
 	require.Equal(t, 2*d.cfg.RequestTimeout, d.settler.Timeout)
 }

@@ -16,15 +16,15 @@ import (
 // A message that can be polled is therefore not necessarily stored, and nothing must be
 // sent to a partition that ends with unsaved messages.
 
-// Tail polls a partition, to examine the end of its log.
-type Tail func(from iggcon.PollingStrategy, count uint32) (driver.Polled, error)
+// tail polls a partition, to examine the end of its log.
+type tail func(from iggcon.PollingStrategy, count uint32) (driver.Polled, error)
 
-// Unsaved reports whether the log ends with messages that the server failed to save, and
+// unsaved reports whether the log ends with messages that the server failed to save, and
 // the offset of the first one. Errors are those of Poll.
 //
 // Without a known FailedSend, it misses a failed write that was the first of its
 // segment or that directly followed another failed write.
-func (t Tail) Unsaved(known driver.FailedSend) (from uint64, unsaved bool, err error) {
+func (t tail) unsaved(known driver.FailedSend) (from uint64, unsaved bool, err error) {
 	// A poll past the end returns only the offset of the last message.
 	polled, err := t.poll(iggcon.OffsetPollingStrategy(math.MaxUint64), 1)
 	end := polled.Current + 1
@@ -57,7 +57,7 @@ func (t Tail) Unsaved(known driver.FailedSend) (from uint64, unsaved bool, err e
 // starting in the previous send. The server reads that range from disk, and appends the messages of a failed send
 // from memory. If the segment write failed, the disk read returns nothing, so the previous send is missing. If the
 // index write failed, the disk read succeeds, so the last send appears twice.
-func (t Tail) servedFromMemory(from uint64, last *iggcon.MessageHeader) (bool, error) {
+func (t tail) servedFromMemory(from uint64, last *iggcon.MessageHeader) (bool, error) {
 	var previous *iggcon.MessageHeader
 	if from > 0 {
 		var err error
@@ -91,7 +91,7 @@ func (t Tail) servedFromMemory(from uint64, last *iggcon.MessageHeader) (bool, e
 const maxTailMessages = 1 << 20
 
 // header returns the header of the message at an offset, or nil if it cannot be read.
-func (t Tail) header(offset uint64) (*iggcon.MessageHeader, error) {
+func (t tail) header(offset uint64) (*iggcon.MessageHeader, error) {
 	polled, err := t.poll(iggcon.OffsetPollingStrategy(offset), 1)
 	if len(polled.Messages) != 1 || polled.Messages[0].Header.Offset != offset {
 		return nil, err
@@ -100,7 +100,7 @@ func (t Tail) header(offset uint64) (*iggcon.MessageHeader, error) {
 }
 
 // poll returns no messages, and no error, for a range that cannot be read.
-func (t Tail) poll(from iggcon.PollingStrategy, count uint32) (driver.Polled, error) {
+func (t tail) poll(from iggcon.PollingStrategy, count uint32) (driver.Polled, error) {
 	polled, err := t(from, count)
 	if driver.UnreadableOrTooLarge(err) {
 		return driver.Polled{}, nil

@@ -12,16 +12,15 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/iggykafka/gateway/core/backend"
-	"github.com/iggykafka/gateway/core/backend/iggy/client"
 	"github.com/iggykafka/gateway/core/backend/iggy/iggytest"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/vsr/frame"
 )
 
-func clusterConfig(address string, timeout time.Duration) client.Config {
-	cfg := client.DefaultConfig()
+func clusterConfig(address string, timeout time.Duration) driver.Config {
+	cfg := driver.DefaultConfig()
 	cfg.Address, cfg.Username, cfg.Password = address, iggytest.Username, iggytest.Password
-	cfg.Connections = client.Connections{Send: 1, Poll: 1, Admin: 1}
+	cfg.Connections = driver.Connections{Send: 1, Poll: 1, Admin: 1}
 	cfg.RequestTimeout, cfg.MaxBackoff = timeout, 50*time.Millisecond
 	return cfg
 }

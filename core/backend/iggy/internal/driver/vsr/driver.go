@@ -11,7 +11,6 @@ import (
 	"go.uber.org/zap"
 	"golang.org/x/time/rate"
 
-	"github.com/iggykafka/gateway/core/backend/iggy/client"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/pool"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/vsr/cluster"
@@ -21,7 +20,7 @@ import (
 
 // Driver is a driver.Driver for Iggy 0.9 or 0.10, as a single server or a cluster.
 type Driver struct {
-	cfg            client.Config
+	cfg            driver.Config
 	dialect        codec.Dialect
 	version        version
 	priorityStream string
@@ -53,7 +52,7 @@ type Driver struct {
 var _ driver.Driver = (*Driver)(nil)
 
 // New creates a driver for Iggy 0.9 or 0.10, and registers its metrics. It does not connect.
-func New(cfg client.Config, opts driver.Options) (*Driver, error) {
+func New(cfg driver.Config, opts driver.Options) (*Driver, error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, err
 	}

@@ -8,7 +8,6 @@ import (
 	iggcon "github.com/apache/iggy/foreign/go/contracts"
 	"github.com/stretchr/testify/require"
 
-	"github.com/iggykafka/gateway/core/backend/iggy/client"
 	"github.com/iggykafka/gateway/core/backend/iggy/iggytest"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/vsr/codec"
@@ -34,15 +33,15 @@ type fixture struct {
 	server iggytest.Server
 }
 
-func config(server iggytest.Server) client.Config {
-	cfg := client.DefaultConfig()
+func config(server iggytest.Server) driver.Config {
+	cfg := driver.DefaultConfig()
 	cfg.Address, cfg.Username, cfg.Password = server.Address(), iggytest.Username, iggytest.Password
-	cfg.Connections = client.Connections{Send: 1, Poll: 1, Admin: 1}
+	cfg.Connections = driver.Connections{Send: 1, Poll: 1, Admin: 1}
 	cfg.RequestTimeout, cfg.ConnectTimeout, cfg.MaxBackoff = patience, patience, 50*time.Millisecond
 	return cfg
 }
 
-func start(t *testing.T, cfg client.Config, opts driver.Options) (*Driver, error) {
+func start(t *testing.T, cfg driver.Config, opts driver.Options) (*Driver, error) {
 	t.Helper()
 	d, err := New(cfg, opts)
 	require.NoError(t, err)

@@ -8,7 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"go.uber.org/goleak"
 
-	"github.com/iggykafka/gateway/core/backend/iggy/internal/faketest"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/v08"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/format"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/part"
 	"github.com/iggykafka/gateway/core/record"
@@ -24,7 +24,7 @@ func keyed(t *testing.T, n int, value string) record.Batch {
 }
 
 func TestConvertReusesMemory(t *testing.T) {
-	records := &format.Records{Deps: format.Deps{Layout: faketest.Driver(&faketest.Client{}).Capabilities().Layout}}
+	records := &format.Records{Deps: format.Deps{Layout: v08.Layout{}}}
 	w := &Writer{Deps: Deps{Shared: NewShared(part.Config{}, nil), Format: records}}
 	alloctest.Constant(t, func(n int) func() {
 		b := pendingBatch{batch: keyed(t, n, strings.Repeat("v", 100))}

@@ -14,9 +14,7 @@ import (
 	"time"
 
 	"github.com/iggykafka/gateway/core/backend"
-	"github.com/iggykafka/gateway/core/backend/iggy/client"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
-	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/clientdriver"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/pool"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/transport"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/vsr/codec"
@@ -49,7 +47,7 @@ func (n *Node) LastSeen() time.Time { return n.report.Load().at }
 
 // Cluster is safe for concurrent use.
 type Cluster struct {
-	cfg     client.Config
+	cfg     driver.Config
 	dialect codec.Dialect
 	opts    pool.Options
 
@@ -64,7 +62,7 @@ type Cluster struct {
 }
 
 // New creates a pool for each seed in cfg.Address. It does not connect.
-func New(cfg client.Config, dialect codec.Dialect, opts pool.Options) (*Cluster, error) {
+func New(cfg driver.Config, dialect codec.Dialect, opts pool.Options) (*Cluster, error) {
 	c := &Cluster{cfg: cfg, dialect: dialect, opts: opts, monitors: tasks.New()}
 	var seeds []*Node
 	for _, address := range cfg.Addresses() {
@@ -82,7 +80,7 @@ func New(cfg client.Config, dialect codec.Dialect, opts pool.Options) (*Cluster,
 func (c *Cluster) newNode(address string) (*Node, error) {
 	cfg := c.cfg
 	cfg.Address = address
-	connections, err := node.New(clientdriver.Config(cfg), c.dialect, c.opts)
+	connections, err := node.New(cfg, c.dialect, c.opts)
 	return &Node{Pool: connections, address: address, dialect: c.dialect}, err
 }
 

@@ -1,4 +1,4 @@
-package client
+package v08_test
 
 import (
 	"maps"
@@ -13,6 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/iggykafka/gateway/core/backend"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
 )
 
 // Every request has the bytes that the SDK sends.
@@ -49,7 +50,7 @@ func TestRequestsAreThoseOfTheSDK(t *testing.T) {
 		delete(last, cmdCluster)
 		return maps.Clone(last)
 	}
-	where, partition, replicas := Topic{"a stream", "t"}, uint32(1<<20), uint8(3)
+	where, partition, replicas := driver.Topic{Stream: "a stream", Name: "t"}, uint32(1<<20), uint8(3)
 	messages := []iggcon.IggyMessage{
 		{Header: iggcon.MessageHeader{Id: iggcon.MessageID{1, 2, 3}, OriginTimestamp: 77, PayloadLength: 1}, Payload: []byte("p")},
 		{Header: iggcon.MessageHeader{Id: iggcon.MessageID{9}, PayloadLength: 3, UserHeaderLength: 2}, Payload: []byte("abc"), UserHeaders: []byte("uh")},
@@ -85,11 +86,11 @@ func TestRequestsAreThoseOfTheSDK(t *testing.T) {
 	_, _ = c.UserNames(ctx)
 	_, _ = c.EnsureStream(ctx, where.Stream)
 	_, _ = c.Topics(ctx, where.Stream)
-	_, _ = c.CreateTopic(ctx, where, TopicSettings{Partitions: 4, Expiry: 5})
-	_ = c.UpdateTopic(ctx, where, 6, 7)
+	_ = c.CreateTopic(ctx, where, driver.TopicSettings{Partitions: 4, Retention: driver.Retention{Expiry: 5}})
+	_ = c.UpdateTopic(ctx, where, driver.Retention{Expiry: 6, MaxSize: 7})
 	_ = c.AddPartitions(ctx, where, 8)
 	_ = c.DeleteTopic(ctx, where)
-	_ = c.Send(ctx, where, 5, messages)
+	_ = c.send(ctx, where, 5, messages)
 	require.Equal(t, want, sent())
 
 	for _, from := range []iggcon.PollingStrategy{iggcon.OffsetPollingStrategy(1 << 40), iggcon.FirstPollingStrategy(), iggcon.TimestampPollingStrategy(7)} {
@@ -109,14 +110,14 @@ func TestResponsesThatTheSDKCannotDecode(t *testing.T) {
 	t.Parallel()
 	c := start(t, small(newFake(t, on(cmdTopics, reply(0, []byte{1, 2, 3}), true)).address()))
 	_, err := c.Topics(t.Context(), "s")
-	require.ErrorIs(t, err, ErrBadReply)
+	require.ErrorIs(t, err, driver.ErrBadReply)
 	require.ErrorIs(t, err, backend.ErrUnavailable)
 
 	c = start(t, small(newFake(t, on(cmdCreateTopic, reply(0, []byte{1, 2, 3}), true)).address()))
-	_, err = c.CreateTopic(t.Context(), anywhere, TopicSettings{Partitions: 1})
-	var lost *Lost
+	err = c.CreateTopic(t.Context(), anywhere, driver.TopicSettings{Partitions: 1})
+	var lost *driver.Unanswered
 	require.ErrorAs(t, err, &lost)
-	require.NoError(t, c.Settle(t.Context(), lost))
+	require.NoError(t, lost.Settle(t.Context()))
 }
 
 // The memory of a reply that was released is that of a later one, and of none
@@ -132,7 +133,7 @@ func TestRelease(t *testing.T) {
 		return true, true
 	})
 	c := start(t, small(f.address()))
-	poll := func(count uint32) Polled {
+	poll := func(count uint32) driver.Polled {
 		p, err := c.Poll(t.Context(), anywhere, 0, iggcon.FirstPollingStrategy(), count)
 		require.NoError(t, err)
 		require.Equal(t, "payload", string(p.Messages[0].Payload))

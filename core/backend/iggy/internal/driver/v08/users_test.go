@@ -1,4 +1,4 @@
-package client
+package v08_test
 
 import (
 	"context"
@@ -15,6 +15,7 @@ import (
 
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/backend/iggy/iggytest"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
 )
 
 // root returns the SDK's client, logged in as the root user.
@@ -35,10 +36,10 @@ func users(t *testing.T, server iggytest.Server) {
 	alice, err := iggcon.NewIdentifier("alice")
 	require.NoError(t, err)
 	_, err = c.User(t.Context(), "alice")
-	require.ErrorIs(t, err, ErrNoUser)
+	require.ErrorIs(t, err, driver.ErrNoUser)
 	for _, name := range []string{"", strings.Repeat("a", 256), "7"} {
 		_, err = c.User(t.Context(), name)
-		require.ErrorIs(t, err, ErrNoUser)
+		require.ErrorIs(t, err, driver.ErrNoUser)
 	}
 	permissions := &iggcon.Permissions{Streams: map[int]*iggcon.StreamPermissions{
 		3: {PollMessages: true, Topics: map[int]*iggcon.TopicPermissions{5: {SendMessages: true}, 6: {ReadTopic: true}}},
@@ -53,23 +54,23 @@ func users(t *testing.T, server iggytest.Server) {
 	require.NoError(t, err)
 	require.ElementsMatch(t, []string{iggytest.Username, "alice"}, names)
 	_, err = c.Stream(t.Context(), "none")
-	require.Equal(t, ierror.StreamIdNotFoundCode, Code(err))
+	require.Equal(t, ierror.StreamIdNotFoundCode, driver.Code(err))
 
 	require.NoError(t, c.CheckPassword(t.Context(), "alice", "secret"))
 	for _, wrong := range [][2]string{
 		{"alice", "Secret"}, {"alice", ""}, {"", "secret"}, {"bob", "secret"}, {"al", "secret"}, {"alice", "s"},
 		{strings.Repeat("a", 60), "secret"}, {strings.Repeat("a", 256), "secret"}, {"alice", strings.Repeat("s", 200)}, {"alice", strings.Repeat("s", 256)},
 	} {
-		require.ErrorIs(t, c.CheckPassword(t.Context(), wrong[0], wrong[1]), ErrWrongPassword, wrong)
+		require.ErrorIs(t, c.CheckPassword(t.Context(), wrong[0], wrong[1]), driver.ErrWrongPassword, wrong)
 	}
 	// Iggy takes a name that is a number for that of a user, so that alice could log in
 	// by many names, and as somebody else whose name is her number.
 	for _, number := range []string{fmt.Sprint(found.Id), fmt.Sprintf("%03d", found.Id), fmt.Sprintf("+%09d", found.Id), "99999999999"} {
-		require.ErrorIs(t, c.CheckPassword(t.Context(), number, "secret"), ErrWrongPassword, number)
+		require.ErrorIs(t, c.CheckPassword(t.Context(), number, "secret"), driver.ErrWrongPassword, number)
 	}
 	inactive := iggcon.Inactive
 	require.NoError(t, admin.UpdateUser(alice, nil, &inactive))
-	require.ErrorIs(t, c.CheckPassword(t.Context(), "alice", "secret"), ErrInactive)
+	require.ErrorIs(t, c.CheckPassword(t.Context(), "alice", "secret"), driver.ErrInactive)
 	found, err = c.User(t.Context(), "alice")
 	require.NoError(t, err)
 	require.Equal(t, iggcon.Inactive, found.Status)
@@ -126,7 +127,7 @@ func TestCheckPasswordOddReplies(t *testing.T) {
 			c := start(t, configFor(f.address()))
 			err := c.CheckPassword(t.Context(), "mallory", "secret")
 			require.ErrorIs(t, err, backend.ErrUnavailable)
-			require.NotErrorIs(t, err, ErrWrongPassword)
+			require.NotErrorIs(t, err, driver.ErrWrongPassword)
 			require.NotContains(t, err.Error(), "secret")
 		})
 	}

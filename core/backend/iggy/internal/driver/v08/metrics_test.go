@@ -1,4 +1,4 @@
-package client
+package v08_test
 
 import (
 	"testing"
@@ -71,20 +71,20 @@ func TestMetricsOfThePool(t *testing.T) {
 			require.Zero(t, family(t, reg, "redials_total", "lane")[lane].GetCounter().GetValue())
 		}
 		topic := topicWith(t, c, 1)
-		require.NoError(t, c.Send(t.Context(), topic, 0, messages(1)))
+		require.NoError(t, c.send(t.Context(), topic, 0, messages(1)))
 		for _, op := range []string{"send", "create_topic", "create_stream"} {
 			h := family(t, reg, "request_duration_seconds", "operation")[op].GetHistogram()
 			require.EqualValues(t, 1, h.GetSampleCount(), op)
 			require.Greater(t, h.GetSampleSum(), 0.0)
 			require.LessOrEqual(t, h.GetSampleSum(), time.Since(began).Seconds(), "the unit is seconds")
 		}
-		require.NoError(t, c.Send(driver.WithCause(t.Context(), driver.CauseWrite), topic, 0, messages(1)))
+		require.NoError(t, c.send(driver.WithCause(t.Context(), driver.CauseWrite), topic, 0, messages(1)))
 		require.EqualValues(t, 1, family(t, reg, "requests_total", "cause")["write"].GetCounter().GetValue())
 		require.EqualValues(t, 1, family(t, reg, "requests_total", "operation")["create_topic"].GetCounter().GetValue())
 		require.Eventually(t, func() bool {
 			return family(t, reg, "connections_busy", "lane")["send"].GetGauge().GetValue() == 0
 		}, soon, tick)
-		c.Kill()
+		c.Disconnect()
 		require.Eventually(t, func() bool {
 			return family(t, reg, "redials_total", "lane")["poll"].GetCounter().GetValue() >= pool.Permanent
 		}, soon, tick)

@@ -1,4 +1,4 @@
-package client
+package v08_test
 
 import (
 	"errors"
@@ -11,19 +11,27 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/iggykafka/gateway/core/backend"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/v08"
 )
 
 // Settle waits for a server that is away.
 func TestSettleWaits(t *testing.T) {
 	t.Parallel()
 	var away atomic.Bool
-	f := newFake(t, func(*fake, net.Conn, uint32, []byte) (bool, bool) { return away.Load(), !away.Load() })
+	f := newFake(t, func(_ *fake, _ net.Conn, code uint32, _ []byte) (bool, bool) {
+		if code == cmdSend {
+			away.Store(true)
+		}
+		return away.Load(), !away.Load()
+	})
 	c := start(t, small(f.address()))
-	away.Store(true)
+	lost := driver.AsUnanswered(c.send(t.Context(), anywhere, 0, messages(1)))
+	require.NotNil(t, lost)
 	f.cut()
 	require.Eventually(t, func() bool { return !c.Up() }, soon, tick)
 	settled := make(chan error, 1)
-	go func() { settled <- c.Settle(t.Context(), &Lost{}) }()
+	go func() { settled <- lost.Settle(t.Context()) }()
 	require.Eventually(t, func() bool { return redials(t, c) > 10 }, soon, tick)
 	require.Empty(t, settled)
 	away.Store(false)
@@ -72,8 +80,8 @@ func TestCreateTopicCleansUp(t *testing.T) {
 	var deleted atomic.Bool
 	full := on(cmdPartitions, reply(uint32(ierror.CannotCreatePartitionCode), nil), true)
 	c := start(t, small(newFake(t, growing(&partitions, &deleted, full)).address()))
-	_, err := c.CreateTopic(t.Context(), anywhere, TopicSettings{Partitions: 3 * maxPartitions, Expiry: iggcon.IggyExpiryNeverExpire})
-	require.Equal(t, ierror.CannotCreatePartitionCode, Code(err))
+	err := c.CreateTopic(t.Context(), anywhere, driver.TopicSettings{Partitions: 3 * maxPartitions, Retention: driver.Retention{Expiry: iggcon.IggyExpiryNeverExpire}})
+	require.Equal(t, ierror.CannotCreatePartitionCode, driver.Code(err))
 	require.True(t, deleted.Load())
 }
 
@@ -89,7 +97,7 @@ func TestCreateTopicGoesOnAfterALoss(t *testing.T) {
 	c := start(t, small(newFake(t, growing(&partitions, &deleted, lose)).address()))
 	var err error
 	require.Eventually(t, func() bool {
-		_, err = c.CreateTopic(t.Context(), anywhere, TopicSettings{Partitions: 3 * maxPartitions})
+		err = c.CreateTopic(t.Context(), anywhere, driver.TopicSettings{Partitions: 3 * maxPartitions})
 		return err == nil || !backendAway(err)
 	}, soon, tick)
 	require.NoError(t, err)
@@ -108,7 +116,7 @@ func TestCreateTopicThatDoesNotGrow(t *testing.T) {
 		return true, true
 	}
 	c := start(t, small(newFake(t, growing(&partitions, &deleted, idle)).address()))
-	_, err := c.CreateTopic(t.Context(), anywhere, TopicSettings{Partitions: 2 * maxPartitions})
+	err := c.CreateTopic(t.Context(), anywhere, driver.TopicSettings{Partitions: 2 * maxPartitions})
 	require.ErrorIs(t, err, backend.ErrUnavailable)
 	require.ErrorContains(t, err, "gets no more")
 	require.EqualValues(t, growTries, asked.Load())
@@ -119,20 +127,20 @@ func backendAway(err error) bool { return errors.Is(err, backend.ErrUnavailable)
 
 func TestValidate(t *testing.T) {
 	t.Parallel()
-	require.NoError(t, DefaultConfig().Validate())
-	_, err := New(Config{Address: "nowhere", TLS: TLS{CAFile: "x", ServerName: "y"}}, Options{})
+	require.NoError(t, driver.DefaultConfig().Validate())
+	_, err := v08.New(driver.Config{Address: "nowhere", TLS: driver.TLS{CAFile: "x", ServerName: "y"}}, driver.Options{})
 	for _, key := range []string{"address", "username", "password", "connections.send", "connections.poll", "connections.admin",
 		"request_timeout", "connect_timeout", "max_backoff", "max_reply_bytes", "tls.ca_file", "tls.server_name"} {
 		require.ErrorContains(t, err, "iggy."+key+": ")
 	}
 	for _, address := range []string{"host:0", "host:65536", "host:99999", "host:x", "host", ":1"} {
-		cfg := DefaultConfig()
+		cfg := driver.DefaultConfig()
 		cfg.Address, cfg.Connections.Poll = address, 1001
 		require.ErrorContains(t, cfg.Validate(), "iggy.address: ", address)
 		require.ErrorContains(t, cfg.Validate(), "iggy.connections.poll: ")
 	}
-	cfg := DefaultConfig()
-	cfg.TLS = TLS{Enabled: true, CAFile: "absent.pem"}
-	_, err = New(cfg, Options{})
+	cfg := driver.DefaultConfig()
+	cfg.TLS = driver.TLS{Enabled: true, CAFile: "absent.pem"}
+	_, err = v08.New(cfg, driver.Options{})
 	require.ErrorContains(t, err, "iggy.tls.ca_file: ")
 }

@@ -1,4 +1,4 @@
-package client
+package v08_test
 
 import (
 	"encoding/binary"

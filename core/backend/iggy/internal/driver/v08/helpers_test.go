@@ -1,4 +1,4 @@
-package client
+package v08_test
 
 import (
 	"context"
@@ -11,12 +11,15 @@ import (
 	iggcon "github.com/apache/iggy/foreign/go/contracts"
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/stretchr/testify/require"
+	"go.uber.org/goleak"
 	"go.uber.org/zap"
 	"go.uber.org/zap/zaptest"
 
 	"github.com/iggykafka/gateway/core/backend/iggy/iggytest"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/pool"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/transport"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/v08"
 )
 
 const (
@@ -25,13 +28,16 @@ const (
 	tick = 2 * time.Millisecond
 )
 
-// quiet keeps the SDK's lines out of the tests' output.
-func quiet() { log.SetOutput(io.Discard) }
+func TestMain(m *testing.M) {
+	log.SetOutput(io.Discard) // the SDK's lines
+	iggytest.SetDefaultVersion(iggytest.V08)
+	goleak.VerifyTestMain(m)
+}
 
 // configFor is a configuration for a test's server. Its timeouts never expire, so
 // a call that returns has not waited for one.
-func configFor(address string) Config {
-	cfg := DefaultConfig()
+func configFor(address string) driver.Config {
+	cfg := driver.DefaultConfig()
 	cfg.Address, cfg.Username, cfg.Password = address, iggytest.Username, iggytest.Password
 	cfg.RequestTimeout, cfg.ConnectTimeout = time.Hour, time.Hour
 	return cfg
@@ -42,23 +48,32 @@ var errAway, errDeadline = pool.ErrUnreachable, transport.ErrTimeout
 
 const maxPartitions, perPartition, growTries = 250, 40 * time.Millisecond, 5
 
-// observed is a client with its configuration and its metrics.
+// observed is a driver with its configuration and its metrics.
 type observed struct {
-	*Client
-	cfg      Config
+	*v08.Driver
+	cfg      driver.Config
 	registry *prometheus.Registry
 }
 
-func create(t *testing.T, cfg Config, log *zap.Logger) *observed {
+func create(t *testing.T, cfg driver.Config, log *zap.Logger) *observed {
 	t.Helper()
 	registry := prometheus.NewRegistry()
-	c, err := New(cfg, Options{Log: log, Metrics: registry})
+	c, err := v08.New(cfg, driver.Options{Log: log, Metrics: registry})
 	require.NoError(t, err)
 	return &observed{c, cfg, registry}
 }
 
-// start makes a client that is closed with the test.
-func start(t *testing.T, cfg Config) *observed {
+func (c *observed) send(ctx context.Context, t driver.Topic, partition uint32, messages []iggcon.IggyMessage) error {
+	_, err := c.Send(ctx, t, partition, driver.Encode(v08.Layout{}, messages))
+	return err
+}
+
+func (c *observed) sendOn(ctx context.Context, connection uint64, t driver.Topic, partition uint32, messages []iggcon.IggyMessage) (uint64, error) {
+	return c.SendOn(ctx, connection, t, partition, driver.Encode(v08.Layout{}, messages))
+}
+
+// start makes a driver that is closed with the test.
+func start(t *testing.T, cfg driver.Config) *observed {
 	t.Helper()
 	c := create(t, cfg, zaptest.NewLogger(t))
 	ctx, cancel := context.WithTimeout(t.Context(), soon)
@@ -82,12 +97,12 @@ func message(payload []byte) iggcon.IggyMessage {
 }
 
 // topicWith makes a topic in a stream of its own.
-func topicWith(t *testing.T, c *observed, partitions uint32) Topic {
+func topicWith(t *testing.T, c *observed, partitions uint32) driver.Topic {
 	t.Helper()
-	topic := Topic{Stream: iggytest.UniqueStream(t), Name: "topic"}
+	topic := driver.Topic{Stream: iggytest.UniqueStream(t), Name: "topic"}
 	_, err := c.EnsureStream(t.Context(), topic.Stream)
 	require.NoError(t, err)
-	_, err = c.CreateTopic(t.Context(), topic, TopicSettings{Partitions: partitions, Expiry: iggcon.IggyExpiryNeverExpire})
+	err = c.CreateTopic(t.Context(), topic, driver.TopicSettings{Partitions: partitions, Retention: driver.Retention{Expiry: iggcon.IggyExpiryNeverExpire}})
 	require.NoError(t, err)
 	return topic
 }

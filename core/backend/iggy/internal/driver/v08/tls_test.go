@@ -1,6 +1,6 @@
 //go:build unix
 
-package client
+package v08_test
 
 import (
 	"context"
@@ -22,6 +22,8 @@ import (
 	"go.uber.org/zap/zaptest"
 
 	"github.com/iggykafka/gateway/core/backend/iggy/iggytest"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/v08"
 )
 
 // certificate writes a certificate for 127.0.0.1 and the name iggy.test, and its
@@ -51,27 +53,27 @@ func TestRealTLS(t *testing.T) {
 	cert, key := certificate(t)
 	server := iggytest.Real(t, iggytest.TLS(cert, key))
 	cfg := configFor(server.Address())
-	cfg.TLS = TLS{Enabled: true, CAFile: cert}
+	cfg.TLS = driver.TLS{Enabled: true, CAFile: cert}
 
 	t.Run("works", func(t *testing.T) {
 		c := start(t, cfg)
 		require.NoError(t, c.CheckPassword(t.Context(), iggytest.Username, iggytest.Password))
-		require.ErrorIs(t, c.CheckPassword(t.Context(), iggytest.Username, "wrong"), ErrWrongPassword)
+		require.ErrorIs(t, c.CheckPassword(t.Context(), iggytest.Username, "wrong"), driver.ErrWrongPassword)
 		topic := topicWith(t, c, 1)
 		large := make([]byte, 3<<20)
 		_, _ = rand.Read(large)
-		require.NoError(t, c.Send(t.Context(), topic, 0, []iggcon.IggyMessage{message(large)}))
+		require.NoError(t, c.send(t.Context(), topic, 0, []iggcon.IggyMessage{message(large)}))
 		got, err := c.Poll(t.Context(), topic, 0, iggcon.FirstPollingStrategy(), 1)
 		require.NoError(t, err)
 		require.Equal(t, large, got.Messages[0].Payload)
 	})
 	for name, test := range map[string]struct {
-		change func(*Config)
+		change func(*driver.Config)
 		want   string
 	}{
-		"another authority": {func(c *Config) { c.TLS.CAFile = "" }, "iggy.tls.ca_file, iggy.tls.server_name: the certificate of the Iggy server is not accepted"},
-		"another name":      {func(c *Config) { c.TLS.ServerName = "other.test" }, "iggy.tls.ca_file, iggy.tls.server_name: "},
-		"no TLS":            {func(c *Config) { c.TLS = TLS{} }, "iggy.tls.enabled: the Iggy server speaks TLS"},
+		"another authority": {func(c *driver.Config) { c.TLS.CAFile = "" }, "iggy.tls.ca_file, iggy.tls.server_name: the certificate of the Iggy server is not accepted"},
+		"another name":      {func(c *driver.Config) { c.TLS.ServerName = "other.test" }, "iggy.tls.ca_file, iggy.tls.server_name: "},
+		"no TLS":            {func(c *driver.Config) { c.TLS = driver.TLS{} }, "iggy.tls.enabled: the Iggy server speaks TLS"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			cfg := cfg
@@ -93,9 +95,9 @@ func TestRealPlainRefusesTLS(t *testing.T) {
 	refusedStart(t, cfg, "iggy.tls.enabled: the Iggy server does not speak TLS")
 }
 
-func refusedStart(t *testing.T, cfg Config, want string) {
+func refusedStart(t *testing.T, cfg driver.Config, want string) {
 	t.Helper()
-	c, err := New(cfg, Options{Log: zaptest.NewLogger(t)})
+	c, err := v08.New(cfg, driver.Options{Log: zaptest.NewLogger(t)})
 	require.NoError(t, err)
 	ctx, cancel := context.WithTimeout(t.Context(), soon)
 	defer cancel()

@@ -1,4 +1,4 @@
-package client
+package v08_test
 
 import (
 	"context"
@@ -17,23 +17,22 @@ import (
 	"go.uber.org/zap/zaptest/observer"
 
 	"github.com/iggykafka/gateway/core/backend"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
 	"github.com/iggykafka/gateway/internal/test/porttest"
 )
 
 func TestStartRefused(t *testing.T) {
 	t.Parallel()
 	f := newFake(t, on(cmdLogin, reply(42, nil), true))
-	c, err := New(small(f.address()), Options{})
-	require.NoError(t, err)
-	err = c.Start(t.Context())
+	c := create(t, small(f.address()), nil)
+	err := c.Start(t.Context())
 	require.ErrorContains(t, err, "iggy.username, iggy.password: the Iggy server at "+f.address()+" refuses the login")
-	require.ErrorIs(t, c.Send(t.Context(), anywhere, 0, messages(1)), backend.ErrUnavailable)
+	require.ErrorIs(t, c.send(t.Context(), anywhere, 0, messages(1)), backend.ErrUnavailable)
 
 	f = newFake(t, on(44, reply(53, nil), true))
 	cfg := small(f.address())
 	cfg.Token = "of last year"
-	c, err = New(cfg, Options{})
-	require.NoError(t, err)
+	c = create(t, cfg, nil)
 	require.ErrorContains(t, c.Start(t.Context()), "iggy.token: ")
 }
 
@@ -86,7 +85,7 @@ func TestStateIsTold(t *testing.T) {
 	require.Equal(t, []string{"connected to the Iggy server", "the Iggy server is unreachable; reconnecting",
 		"reconnected to the Iggy server"}, texts(logs))
 
-	require.NoError(t, c.Send(t.Context(), anywhere, 0, messages(1)))
+	require.NoError(t, c.send(t.Context(), anywhere, 0, messages(1)))
 	got, err := c.registry.Gather()
 	require.NoError(t, err)
 	require.Len(t, got, 9)
@@ -118,7 +117,7 @@ func TestNoStampede(t *testing.T) {
 		return false, true
 	})
 	cfg := small(f.address())
-	cfg.Connections = Connections{Send: 4, Poll: 4, Admin: 16}
+	cfg.Connections = driver.Connections{Send: 4, Poll: 4, Admin: 16}
 	c := start(t, cfg)
 	require.Eventually(t, func() bool { return len(c.Locals()) == 24 }, soon, tick)
 	f.cut()
@@ -148,7 +147,7 @@ func TestOneWriterPerPartition(t *testing.T) {
 	c := start(t, cfg)
 	all := map[string]bool{}
 	for i := range 200 {
-		require.NoError(t, c.Send(t.Context(), anywhere, uint32(i%50), messages(1)))
+		require.NoError(t, c.send(t.Context(), anywhere, uint32(i%50), messages(1)))
 	}
 	require.Len(t, by, 50)
 	for _, conns := range by {
@@ -179,7 +178,7 @@ func TestSendsNeedNoSpareLogin(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), soon)
 	defer cancel()
 	for partition := uint32(0); partition < 16 || f.count(cmdLogin) == 6; partition++ {
-		require.NoError(t, c.Send(ctx, anywhere, partition, messages(1)))
+		require.NoError(t, c.send(ctx, anywhere, partition, messages(1)))
 	}
 	require.Len(t, c.Locals(), 6)
 }
@@ -192,8 +191,8 @@ func TestCloseWhileSilent(t *testing.T) {
 	c := start(t, small(f.address()))
 	silent.Store(true)
 	results := make(chan error, 3)
-	go func() { results <- c.Send(context.Background(), anywhere, 0, messages(1)) }()
-	go func() { results <- c.Send(context.Background(), anywhere, 0, messages(1)) }()
+	go func() { results <- c.send(context.Background(), anywhere, 0, messages(1)) }()
+	go func() { results <- c.send(context.Background(), anywhere, 0, messages(1)) }()
 	go func() { results <- pollOnce(t, c) }()
 	require.Eventually(t, func() bool { return f.count(cmdSend) == 1 && f.count(cmdPoll) == 1 }, soon, tick)
 	c.Close()
@@ -225,9 +224,9 @@ func TestContexts(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	polled, sent, waited := make(chan error, 1), make(chan error, 1), make(chan error, 1)
 	go func() { _, err := c.Poll(ctx, anywhere, 0, iggcon.FirstPollingStrategy(), 1); polled <- err }()
-	go func() { sent <- c.Send(ctx, anywhere, 0, messages(1)) }()
+	go func() { sent <- c.send(ctx, anywhere, 0, messages(1)) }()
 	require.Eventually(t, func() bool { return f.count(cmdSend) == 1 && f.count(cmdPoll) == 1 }, soon, tick)
-	go func() { waited <- c.Send(ctx, anywhere, 0, messages(1)) }()
+	go func() { waited <- c.send(ctx, anywhere, 0, messages(1)) }()
 	cancel()
 	require.ErrorIs(t, <-polled, context.Canceled)
 	require.ErrorIs(t, <-waited, context.Canceled)

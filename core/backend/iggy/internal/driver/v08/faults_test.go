@@ -1,4 +1,4 @@
-package client
+package v08_test
 
 import (
 	"bytes"
@@ -25,16 +25,16 @@ import (
 )
 
 // small has one connection of each kind, and reconnects quickly.
-func small(address string) Config {
+func small(address string) driver.Config {
 	cfg := configFor(address)
-	cfg.Connections = Connections{Send: 1, Poll: 1, Admin: 1}
+	cfg.Connections = driver.Connections{Send: 1, Poll: 1, Admin: 1}
 	cfg.MaxBackoff = 20 * time.Millisecond
 	return cfg
 }
 
 // impatient is small with a short request timeout. On a busy machine any request
 // can reach it, so tests make their calls through submitted.
-func impatient(address string) Config {
+func impatient(address string) driver.Config {
 	cfg := small(address)
 	cfg.RequestTimeout = 300 * time.Millisecond
 	return cfg
@@ -50,7 +50,7 @@ func submitted(t *testing.T, call func() error) (err error) {
 	return err
 }
 
-var anywhere = Topic{"stream", "topic"}
+var anywhere = driver.Topic{Stream: "stream", Name: "topic"}
 
 func pollOnce(t *testing.T, c *observed) error {
 	_, err := c.Poll(t.Context(), anywhere, 0, iggcon.OffsetPollingStrategy(0), 10)
@@ -80,10 +80,10 @@ func TestBrokenReplies(t *testing.T) {
 		"cut in the body":   {raw: short},
 		"silence":           {raw: nil, keep: true, is: errDeadline},
 		"half, then still":  {raw: short, keep: true, is: errDeadline},
-		"huge":              {raw: huge, keep: true, is: ErrReplyTooLarge},
-		"too short to read": {raw: reply(0, []byte{1, 2, 3}), keep: true, is: ErrBadReply},
-		"nothing":           {raw: reply(0, nil), keep: true, is: ErrBadReply},
-		"messages missing":  {raw: reply(0, counted), keep: true, is: ErrBadReply},
+		"huge":              {raw: huge, keep: true, is: driver.ErrReplyTooLarge},
+		"too short to read": {raw: reply(0, []byte{1, 2, 3}), keep: true, is: driver.ErrBadReply},
+		"nothing":           {raw: reply(0, nil), keep: true, is: driver.ErrBadReply},
+		"messages missing":  {raw: reply(0, counted), keep: true, is: driver.ErrBadReply},
 		"a TLS alert":       {raw: []byte{21, 3, 3, 0, 2, 2, 10}, is: transport.ErrServerTLS},
 		"two":               {raw: tooMany, keep: true, is: errUnasked},
 	} {
@@ -103,21 +103,21 @@ func TestBrokenReplies(t *testing.T) {
 			}
 			require.Eventually(t, func() bool { return pollOnce(t, c) == nil }, soon, tick)
 
-			if test.is == ErrBadReply {
+			if test.is == driver.ErrBadReply {
 				return // the SDK does not look into the reply to a send
 			}
 			send := newFake(t, once(on(cmdSend, test.raw, test.keep)))
 			c = start(t, config(send.address()))
-			if err := submitted(t, func() error { return c.Send(t.Context(), anywhere, 0, messages(1)) }); test.is == errUnasked {
+			if err := submitted(t, func() error { return c.send(t.Context(), anywhere, 0, messages(1)) }); test.is == errUnasked {
 				require.NoError(t, err)
 			} else {
-				var lost *Lost
+				var lost *driver.Unanswered
 				require.ErrorAs(t, err, &lost)
 				require.ErrorIs(t, err, backend.ErrOutcomeUnknown)
 				require.ErrorIs(t, err, cmp.Or(test.is, backend.ErrOutcomeUnknown))
-				require.NoError(t, c.Settle(t.Context(), lost))
+				require.NoError(t, lost.Settle(t.Context()))
 			}
-			require.Eventually(t, func() bool { return c.Send(t.Context(), anywhere, 0, messages(1)) == nil }, soon, tick)
+			require.Eventually(t, func() bool { return c.send(t.Context(), anywhere, 0, messages(1)) == nil }, soon, tick)
 		})
 	}
 }
@@ -146,7 +146,7 @@ func TestLengthsCostNothing(t *testing.T) {
 	var before, after runtime.MemStats
 	runtime.ReadMemStats(&before)
 	for range 20 {
-		require.ErrorIs(t, submitted(t, func() error { return pollOnce(t, c) }), ErrReplyTooLarge)
+		require.ErrorIs(t, submitted(t, func() error { return pollOnce(t, c) }), driver.ErrReplyTooLarge)
 	}
 	runtime.ReadMemStats(&after)
 	require.Less(t, after.TotalAlloc-before.TotalAlloc, uint64(1<<30))
@@ -190,8 +190,8 @@ func TestBodiesThatTheSDKLeaves(t *testing.T) {
 	})
 	c := start(t, small(f.address()))
 	for range 3 {
-		require.Equal(t, ierror.TopicIdNotFoundCode, Code(c.Send(t.Context(), anywhere, 0, messages(1))))
-		require.Equal(t, ierror.TopicIdNotFoundCode, Code(c.DeleteTopic(t.Context(), anywhere)))
+		require.Equal(t, ierror.TopicIdNotFoundCode, driver.Code(c.send(t.Context(), anywhere, 0, messages(1))))
+		require.Equal(t, ierror.TopicIdNotFoundCode, driver.Code(c.DeleteTopic(t.Context(), anywhere)))
 		got, err := c.Topics(t.Context(), "s")
 		require.NoError(t, err)
 		require.Empty(t, got)
@@ -220,7 +220,7 @@ func TestCodes(t *testing.T) {
 			t.Parallel()
 			f := newFake(t, once(on(cmdSend, reply(uint32(test.code), nil), true)))
 			c := start(t, small(f.address()))
-			err := c.Send(t.Context(), anywhere, 0, messages(1))
+			err := c.send(t.Context(), anywhere, 0, messages(1))
 			require.Error(t, err)
 			if test.is != nil {
 				require.ErrorIs(t, err, test.is)
@@ -229,13 +229,15 @@ func TestCodes(t *testing.T) {
 				require.NotErrorIs(t, err, backend.ErrOutcomeUnknown)
 			}
 			if test.code < 1_000_000 {
-				require.Equal(t, test.code, Code(err))
+				cause, ok := errors.AsType[ierror.IggyError](err)
+				require.True(t, ok)
+				require.Equal(t, test.code, cause.Code())
 			}
 			if test.is == backend.ErrUnavailable {
 				require.Zero(t, driver.Code(err), "the store would take a code for a rejection")
 			}
 			require.Eventually(t, func() bool { return f.count(cmdLogin) == test.logins }, soon, tick)
-			require.Eventually(t, func() bool { return c.Send(t.Context(), anywhere, 0, messages(1)) == nil }, soon, tick)
+			require.Eventually(t, func() bool { return c.send(t.Context(), anywhere, 0, messages(1)) == nil }, soon, tick)
 		})
 	}
 }
@@ -260,7 +262,7 @@ func TestSilenceFailsFast(t *testing.T) {
 	silent.Store(true)
 	require.ErrorIs(t, submitted(t, func() error { return pollOnce(t, c) }), errDeadline)
 	require.False(t, c.Up())
-	for _, err := range []error{c.Send(t.Context(), anywhere, 0, messages(1)), pollOnce(t, c)} {
+	for _, err := range []error{c.send(t.Context(), anywhere, 0, messages(1)), pollOnce(t, c)} {
 		require.ErrorIs(t, err, backend.ErrUnavailable)
 		require.ErrorIs(t, err, errAway, "it is refused before it is queued")
 	}
@@ -284,7 +286,7 @@ func TestFarewell(t *testing.T) {
 			require.NoError(t, c.Start(t.Context()))
 			defer c.Close()
 			if head != nil {
-				require.NoError(t, c.Send(t.Context(), anywhere, 0, messages(1)))
+				require.NoError(t, c.send(t.Context(), anywhere, 0, messages(1)))
 			} else {
 				f.sayToOne(farewell)
 			}
@@ -300,9 +302,9 @@ func TestTrailingBytesEndTheConnection(t *testing.T) {
 	for _, extra := range [][]byte{{0}, reply(0, nil)} {
 		f := newFake(t, on(cmdSend, append(reply(0, nil), extra...), true))
 		c := start(t, small(f.address()))
-		by, err := c.SendBy(t.Context(), 0, anywhere, 0, messages(1))
+		by, err := c.sendOn(t.Context(), 0, anywhere, 0, messages(1))
 		require.NoError(t, err)
-		_, err = c.SendBy(t.Context(), by, anywhere, 0, messages(1))
+		_, err = c.sendOn(t.Context(), by, anywhere, 0, messages(1))
 		require.ErrorIs(t, err, backend.ErrUnavailable)
 		require.Equal(t, 1, f.count(cmdSend))
 	}

@@ -1,4 +1,4 @@
-package client
+package v08_test
 
 import (
 	"context"
@@ -17,6 +17,7 @@ import (
 
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/backend/iggy/iggytest"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
 	"github.com/iggykafka/gateway/internal/test/standintest"
 	"github.com/iggykafka/gateway/internal/test/wiretest"
 )
@@ -29,7 +30,7 @@ func TestRecovery(t *testing.T) {
 	cfg := impatient(server.Address())
 	cfg.ConnectTimeout = 300 * time.Millisecond
 	c := start(t, cfg)
-	send := func() bool { return c.Send(t.Context(), topic, 0, messages(1)) == nil }
+	send := func() bool { return c.send(t.Context(), topic, 0, messages(1)) == nil }
 	for name, test := range map[string]struct{ away, again func() }{
 		"restart": {server.Kill, server.Start}, "pause": {server.Pause, server.Resume},
 	} {
@@ -53,13 +54,13 @@ func killAndRestart(t *testing.T, server iggytest.Server) {
 		require.Eventually(t, func() bool { return !c.Up() }, soon, tick)
 		// The end of a connection of another lane may have been seen first.
 		require.Eventually(t, func() bool {
-			return errors.Is(c.Send(t.Context(), topic, 0, messages(1)), errAway)
+			return errors.Is(c.send(t.Context(), topic, 0, messages(1)), errAway)
 		}, soon, tick)
 		server.Start()
 		require.Eventually(t, c.Up, soon, tick)
 		require.Greater(t, c.Generation(), before)
 		for p := range uint32(4) {
-			require.NoError(t, c.Send(t.Context(), topic, p, messages(1)))
+			require.NoError(t, c.send(t.Context(), topic, p, messages(1)))
 		}
 	}
 }
@@ -109,7 +110,7 @@ func nothingLostOrDoubled(t *testing.T, server iggytest.Server, kills int) {
 		require.Eventually(t, func() bool { return !c.Up() }, soon, tick)
 		server.Resume()
 		require.Eventually(t, c.Up, soon, tick)
-		under(c.Kill)
+		under(c.Disconnect)
 		under(server.Kill)
 		server.Start()
 		require.Eventually(t, c.Up, soon, tick)
@@ -128,12 +129,12 @@ func nothingLostOrDoubled(t *testing.T, server iggytest.Server, kills int) {
 // its index. The first batch of each is there before anything happens: when the very
 // first message of a log is torn, a server misses all that follow under their offsets
 // (segment.go of the stand-in), which is not for a client to mend.
-func writers(t *testing.T, c *observed) (topic Topic, acked *atomic.Int64, finish func(torn int)) {
+func writers(t *testing.T, c *observed) (topic driver.Topic, acked *atomic.Int64, finish func(torn int)) {
 	patient := start(t, configFor(c.cfg.Address))
 	topic = topicWith(t, patient, 4)
 	logs := make([]written, 4)
 	for p := range logs {
-		require.NoError(t, patient.Send(t.Context(), topic, uint32(p), logs[p].batch()))
+		require.NoError(t, patient.send(t.Context(), topic, uint32(p), logs[p].batch()))
 		logs[p].stored()
 	}
 	patient.Close()
@@ -216,7 +217,7 @@ func (w *written) batch() []iggcon.IggyMessage {
 func (w *written) stored() { w.next += batchOf }
 
 // write sends batches of numbers until stop.
-func write(t *testing.T, c *observed, topic Topic, partition uint32, w *written, acked *atomic.Int64, stop <-chan struct{}) {
+func write(t *testing.T, c *observed, topic driver.Topic, partition uint32, w *written, acked *atomic.Int64, stop <-chan struct{}) {
 	ctx := context.Background()
 	for {
 		select {
@@ -224,8 +225,8 @@ func write(t *testing.T, c *observed, topic Topic, partition uint32, w *written,
 			return
 		default:
 		}
-		err := c.Send(ctx, topic, partition, w.batch())
-		var lost *Lost
+		err := c.send(ctx, topic, partition, w.batch())
+		var lost *driver.Unanswered
 		switch {
 		case err == nil:
 			w.stored()
@@ -242,10 +243,10 @@ func write(t *testing.T, c *observed, topic Topic, partition uint32, w *written,
 }
 
 // settled returns where the log ends after a lost send.
-func settled(t *testing.T, c *observed, lost *Lost, topic Topic, partition uint32) uint64 {
+func settled(t *testing.T, c *observed, lost *driver.Unanswered, topic driver.Topic, partition uint32) uint64 {
 	ctx, cancel := context.WithTimeout(context.Background(), soon)
 	defer cancel()
-	if err := c.Settle(ctx, lost); err != nil {
+	if err := lost.Settle(ctx); err != nil {
 		t.Errorf("settle: %v", err)
 	}
 	for {
@@ -266,7 +267,7 @@ func settled(t *testing.T, c *observed, lost *Lost, topic Topic, partition uint3
 
 // verify reads what was written, piecewise where it cannot be read at once, and returns
 // how many of the numbers cannot be read at all.
-func verify(t *testing.T, c *observed, topic Topic, partition uint32, w *written) (unreadable int) {
+func verify(t *testing.T, c *observed, topic driver.Topic, partition uint32, w *written) (unreadable int) {
 	count := uint32(1000)
 	var next uint64
 	for next < w.next {
@@ -275,10 +276,10 @@ func verify(t *testing.T, c *observed, topic Topic, partition uint32, w *written
 		case errors.Is(err, backend.ErrUnavailable):
 			<-time.After(tick) // a machine with much to do
 			continue
-		case Unreadable(err) && count > 1:
+		case driver.Unreadable(err) && count > 1:
 			count /= 2
 			continue
-		case Unreadable(err):
+		case driver.Unreadable(err):
 			require.True(t, w.begins[next], "partition %d: message %d, within a batch, cannot be read", partition, next)
 			unreadable++
 			next, count = next+1, 1000
@@ -313,15 +314,15 @@ func settle(t *testing.T, server iggytest.Server) {
 		partition := uint32(round % 4)
 		require.Eventually(t, func() bool { return len(c.Locals()) == 10 }, soon, tick)
 		// A first send moves the connection to its partition's shard. If the lost one did, it would stay listed.
-		require.Eventually(t, func() bool { return c.Send(t.Context(), topic, partition, messages(1)) == nil }, soon, tick)
+		require.Eventually(t, func() bool { return c.send(t.Context(), topic, partition, messages(1)) == nil }, soon, tick)
 		before := all(t, c, topic, partition)
 		server.Pause()
 		sent := make(chan error, 1)
 		// The whole request must fit into the server's socket, because closing ours discards the rest.
-		go func() { sent <- c.Send(t.Context(), topic, partition, messages(100)) }()
+		go func() { sent <- c.send(t.Context(), topic, partition, messages(100)) }()
 		require.Eventually(t, func() bool { return c.total(t, "in_flight") > 0 || len(sent) > 0 }, soon, tick)
-		c.Kill()
-		var lost *Lost
+		c.Disconnect()
+		var lost *driver.Unanswered
 		if err := <-sent; !errors.As(err, &lost) { // it had not left yet
 			require.ErrorIs(t, err, backend.ErrUnavailable)
 			server.Resume()
@@ -329,7 +330,7 @@ func settle(t *testing.T, server iggytest.Server) {
 		}
 		round++
 		settled := make(chan error, 1)
-		go func() { settled <- c.Settle(t.Context(), lost) }()
+		go func() { settled <- lost.Settle(t.Context()) }()
 		server.Resume()
 		require.NoError(t, <-settled)
 		after := all(t, c, topic, partition)
@@ -345,7 +346,7 @@ func settle(t *testing.T, server iggytest.Server) {
 }
 
 // all reads a partition as soon as it can be read.
-func all(t *testing.T, c *observed, topic Topic, partition uint32) (found []iggcon.IggyMessage) {
+func all(t *testing.T, c *observed, topic driver.Topic, partition uint32) (found []iggcon.IggyMessage) {
 	require.Eventually(t, func() bool {
 		got, err := c.Poll(t.Context(), topic, partition, iggcon.FirstPollingStrategy(), 10_000)
 		found = got.Messages
@@ -377,5 +378,5 @@ func TestDeletionOfManyPartitionsMayTakeLonger(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, 1, slow.Hits())
 	_, err = admin.Topic(t.Context(), topic)
-	require.Equal(t, ierror.TopicIdNotFoundCode, Code(err))
+	require.Equal(t, ierror.TopicIdNotFoundCode, driver.Code(err))
 }

@@ -1,6 +1,6 @@
 //go:build stress
 
-package client
+package v08_test
 
 import (
 	"testing"
