@@ -22,8 +22,7 @@ func (t *topic) totals() (size, messages uint64) {
 	return size, messages
 }
 
-// describe encodes a topic without its partitions. The layout depends on the server: createdOp is 0 before server
-// 0.10, and explicit is nil on server 0.8.
+// describe encodes a topic without its partitions. The layout depends on the server.
 func (t *topic) describe(w *writer) {
 	size, messages := t.totals()
 	w.u32(t.id)
@@ -47,8 +46,8 @@ func (t *topic) describe(w *writer) {
 	}
 }
 
-// describeAll encodes a topic and its partitions. segments is the number of segments to report for each partition.
-// Unless it is 0, server 0.9 reports the true numbers instead.
+// describeAll encodes a topic and its partitions. The response to a creation reports no segments, for which
+// withSegments is false. Otherwise server 0.8 reports one for each partition, and later servers the true number.
 func (t *topic) describeAll(w *writer, segments uint32) {
 	t.describe(w)
 	for id, p := range t.partitions {

@@ -15,25 +15,27 @@
 //
 // Each part of a Kafka record is stored as follows:
 //
-//   - Value: Payload.
-//   - Key of 1–255 bytes: User header kafka.key.
-//   - Header n: User header kafka.h.<n>, in the record's order.
-//   - CreateTime (ms): Origin timestamp (µs); truncated to ms when read.
-//   - CreateTime outside the 71 minutes that a batch of Iggy 0.9 can span: Also user header kafka.ts.
-//   - No timestamp (−1): Origin timestamp 0; read back as the server's append time.
-//   - Timestamp 0: Origin timestamp 0 and user header kafka.ts = epoch.
-//   - Timestamp below −1 or above 2^64 ÷ 1000: Origin timestamp 0 and user header kafka.ts = the ms as decimal
-//     text.
-//   - The layout version: User header kafka.v = the byte 1, on every message that a gateway writes.
-//   - Null or empty value: Payload of one zero byte, and user header kafka.value = null or empty.
-//   - A key or headers that do not fit: Envelope.
-//   - Producer id, epoch and sequence: Message id.
-//   - The writer epoch: User header kafka.w, only where late writes are fenced.
-//   - Transactional record, or marker: User headers kafka.txn and kafka.producer.
-//   - Offset: Offset.
-//   - Codec of a compressed batch: User header kafka.c.
-//   - Batch header: leader epoch, CRC: Not stored; batches are rebuilt for consumers, and only transactional
-//     ones have a producer.
+//	Kafka                                 Iggy
+//	value                                 payload
+//	null or empty value                   payload of one zero byte, and user header kafka.value = null or empty
+//	key of 1 to 255 bytes                 user header kafka.key
+//	header with the name NAME             user header kafka.h.NAME, in the record's order
+//	key or headers that do not fit        envelope; see below
+//	offset                                offset
+//	producer id, epoch and sequence       message id
+//	transactional record, or marker       user headers kafka.txn and kafka.producer
+//	codec of a compressed batch           user header kafka.c
+//	CreateTime in ms                      origin timestamp in µs, which is truncated to ms when it is read
+//	no timestamp (−1)                     origin timestamp 0, which is read as the server's append time
+//	timestamp 0                           origin timestamp 0, and user header kafka.ts = epoch
+//	timestamp below −1 or above 2^64/1000 origin timestamp 0, and user header kafka.ts = the ms as decimal text
+//
+// A batch of Iggy 0.9 can span only 71 minutes, so a CreateTime outside that span is also stored in kafka.ts. Every
+// message that a gateway writes has the layout's version in the user header kafka.v, which is the byte 1. Where late
+// writes are fenced, it also has the writer epoch in kafka.w.
+//
+// The leader epoch and the CRC of a batch are not stored. Batches are rebuilt for consumers, and only transactional
+// ones have a producer.
 //
 // # User headers
 //
@@ -73,7 +75,7 @@
 // kafka.c is one byte, Kafka's number of the codec that the producer used: 1 gzip, 2 snappy, 3 lz4 or 4 zstd.
 // It directly follows kafka.v in every message of a compressed batch, and takes 18 bytes. The payload is not
 // compressed. The header only tells the gateway how to compress the record for Kafka consumers. A reader may
-// ignore it, as the first release does. An absent or unknown value means no compression.
+// ignore it. An absent or unknown value means no compression.
 //
 // # Transactions
 //
@@ -124,7 +126,8 @@
 // Payloads alias an uncompressed batch or a poll response. The size limit applies to the messages as they are
 // sent to Iggy.
 //
-// A rebuilt batch has up to 1 MiB. As after compaction, it also covers the gaps before, between and after its
+// A rebuilt batch has up to [Batcher.BatchBytes], which is 1 MiB by default. The gateway cuts its batches at 128 KiB.
+// As after compaction, a batch also covers the gaps before, between and after its
 // records, so that consumers advance past them. A transactional batch instead has consecutive offsets of one
 // producer and epoch, and covers no gap. A marker is a control batch of its own.
 //
@@ -133,13 +136,13 @@
 // Each message holds one Kafka batch. Iggy's offset of a message is its position; Kafka's offsets are in the
 // payload. wholebatch_test.go has the bytes of an example.
 //
-//   - Payload: One record batch of magic 2, with its base offset and leader epoch. Its attributes name the
+//   - The payload is one record batch of magic 2, with its base offset and leader epoch. Its attributes name the
 //     codec.
-//   - User header kafka.v: The byte 2.
-//   - User header kafka.p: Two little-endian i64: the position at which the writer expected the message, and
+//   - The user header kafka.v is the byte 2.
+//   - The user header kafka.p has two little-endian i64: the position at which the writer expected the message, and
 //     the largest timestamp of all earlier batches, or 0.
-//   - User header kafka.w: The writer epoch, only where late writes are fenced.
-//   - Message id, origin timestamp: Random, and 0.
+//   - The user header kafka.w has the writer epoch, only where late writes are fenced.
+//   - The message id is random, and the origin timestamp is 0.
 //
 // To decode a partition, take its messages in order:
 //

@@ -74,14 +74,14 @@ func (x *Index) setAborted(all []backend.AbortedTransaction) {
 // covered is the offset up to which the index has every aborted transaction of the log. So a transactional batch before
 // covered is known to be committed, unless the index has its transaction as aborted or open.
 //
-// scan must call apply for the batches of the log, in order. It may start at the log start offset, or at what
-// FirstUnstable returned at any time when the log ended at or before end.
+// scan must call apply for the batches of the log, in order. It may start at the log start offset. It may also start
+// at an earlier result of FirstUnstable, provided that the log did not reach beyond end at that time.
 func (x *Index) Rebuild(end, covered, now int64, scan func(apply func(*record.Batch)) error) error {
 	x.forget(func(a backend.AbortedTransaction) bool { return a.FirstOffset >= end })
 	known, before := x.aborted, x.producers
 	for i := range known {
 		if a := &known[i]; a.MarkerOffset >= end {
-			a.MarkerOffset = end - 1
+			a.MarkerOffset = end - 1 // the marker is lost, and the offsets from end on will belong to new records
 			x.markChanged(a.FirstOffset, new(*a))
 		}
 	}

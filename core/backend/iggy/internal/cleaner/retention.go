@@ -9,8 +9,9 @@ import (
 // leave that to package retention, which relies on Iggy's statistics. Those count hidden records and omit
 // the base, whereas the limits must apply to the records that consumers see.
 
-// growthShare limits how often the visible records are measured, which takes a pass. Between two
-// measurements, a log may grow by at least retention.bytes divided by growthShare.
+// growthShare limits how often the visible records are measured, because that takes a compaction pass. The next
+// measurement waits until the log has grown by retention.bytes/growthShare, or longer if the visible records are far
+// below the limit. With a limit of 100 MiB, it waits for 25 MiB if 90 MiB are visible, and for 60 MiB if 40 MiB are.
 const growthShare = 4
 
 // retained is what the cleaner remembers of a partition's retention between rounds.
@@ -89,7 +90,7 @@ func (r *rewriteRound) evict(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if limit == 0 {
+	if limit == 0 { // nothing is retained, not even the hidden offsets after the last visible record
 		start = e.End
 	}
 	if err := r.trim(ctx, start); err != nil {
@@ -127,6 +128,7 @@ func (r *rewriteRound) startAfter(ctx context.Context, excess int64) (int64, err
 func (r *rewriteRound) visibleBytes(ctx context.Context) (size int64, ok bool, err error) {
 	from := r.extent.Start
 	if r.p.Settings().Config.Compact {
+		// A pass would lengthen a list of hidden offsets that a rewrite has to shorten first.
 		if r.crowded() {
 			return 0, false, nil
 		}
@@ -134,6 +136,7 @@ func (r *rewriteRound) visibleBytes(ctx context.Context) (size int64, ok bool, e
 		if err != nil {
 			return 0, false, err
 		}
+		// Force a pass, even if none is due.
 		if err := r.pass(ctx, true); err != nil {
 			return 0, false, err
 		}

@@ -21,6 +21,8 @@ import (
 //	the number of horizons, then an offset and a time for each
 //	for each hidden range: its distance from the previous range, and its length
 //
+// A horizon says that the tombstones before its offset expire at its time.
+//
 // If the partition has a base, the state no longer lists the offsets that the base has left out. So a
 // state fits only its own base, and the two are replaced together, although they are stored as two values.
 type State struct {
@@ -65,19 +67,19 @@ func Decode(b []byte) (*State, error) {
 		return nil, ErrCorrupt
 	}
 	d := decoder{b: b, position: 1}
-	s := &State{encoded: b, header: header{start: d.next(), clean: d.next(), kept: d.next()}}
-	n := d.next()
+	s := &State{encoded: b, header: header{start: d.uvarint(), clean: d.uvarint(), kept: d.uvarint()}}
+	n := d.uvarint()
 	if n > maxHorizons {
 		return nil, ErrCorrupt
 	}
 	for range n {
-		s.horizons = append(s.horizons, horizon{before: d.next(), at: d.next()})
+		s.horizons = append(s.horizons, horizon{before: d.uvarint(), at: d.uvarint()})
 	}
 	for i := 0; !d.failed && d.more(); i++ {
 		if i%rangesPerCheckpoint == 0 {
 			s.index = append(s.index, checkpoint{d.position, s.end, s.hidden})
 		}
-		distance, length := d.next(), d.next()
+		distance, length := d.uvarint(), d.uvarint()
 		touchesPrevious := distance == 0 && i > 0
 		overflows := distance > math.MaxInt64-s.end || length > math.MaxInt64-s.end-distance
 		if length == 0 || touchesPrevious || overflows {
@@ -100,7 +102,7 @@ type decoder struct {
 
 func (d *decoder) more() bool { return d.position < len(d.b) }
 
-func (d *decoder) next() int64 {
+func (d *decoder) uvarint() int64 {
 	v, n := binary.Uvarint(d.b[d.position:])
 	if n <= 0 || v > math.MaxInt64 {
 		d.failed = true
@@ -161,7 +163,8 @@ func (s *State) HiddenEnd() int64 {
 	return s.end
 }
 
-// WithHidden returns the state with one more hidden range, and without a count of the kept records.
+// WithHidden returns the state with one more hidden range. The count of the kept records before Clean could be wrong
+// afterwards, so the result has 0 for both, and the next pass begins at the start of the log.
 func (s *State) WithHidden(first, next int64) (*State, error) {
 	b := newBuilder(s, s.Start())
 	b.hide(first, next)
@@ -218,8 +221,8 @@ func (c *Cursor) advance() {
 		c.first, c.next = math.MaxInt64, math.MaxInt64
 		return
 	}
-	c.first = c.next + c.decoder.next()
-	c.next = c.first + c.decoder.next()
+	c.first = c.next + c.decoder.uvarint()
+	c.next = c.first + c.decoder.uvarint()
 }
 
 func (c *Cursor) done() bool { return c.first == math.MaxInt64 }

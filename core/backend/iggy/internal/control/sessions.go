@@ -12,7 +12,8 @@ import (
 )
 
 // sessions has what the controller keeps in memory about each incarnation that has called it. A session stays after its
-// member has been removed, so that the member's delayed calls can still be refused.
+// member has been removed, so that the member's delayed calls can still be refused. Nothing bounds a call's delay, so
+// sessions last as long as the controller. That costs a few hundred bytes for each start of a gateway.
 type sessions struct {
 	mu  sync.Mutex
 	all map[uuid.UUID]*session

@@ -56,7 +56,7 @@ func (i Inspector) note(text string, fields ...zap.Field) {
 	i.Report(Finding{Text: text, Fields: fields})
 }
 
-// CheckServer checks the server's version, and the permission to read it.
+// CheckServer checks the server's version, and the permission to read it. It reports no other error of that request.
 func (i Inspector) CheckServer(ctx context.Context) {
 	tested := i.Server.Capabilities().TestedVersions
 	if len(tested) == 0 {
@@ -82,7 +82,7 @@ const usualFileLimit = 1024
 // At a start, the server opens two files for each segment, although it may have been running with far fewer.
 // The server does not report its actual limit.
 func (i Inspector) CheckOpenFiles(ctx context.Context) {
-	stats, err := i.Server.Stats(ctx) // CheckServer reports an error
+	stats, err := i.Server.Stats(ctx) // CheckServer reports a missing permission
 	if err != nil || i.Server.Capabilities().Segments == nil {
 		return
 	}

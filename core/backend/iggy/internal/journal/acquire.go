@@ -262,8 +262,8 @@ func (a *acquirer) find(ctx context.Context) (*topicLog, error) {
 // the successor gets the content of the last complete generation instead.
 func (a *acquirer) followSeals(ctx context.Context, l *topicLog) (*topicLog, error) {
 	whole := l
-	for l.state.sealed > l.number() {
-		next, err := a.replay(ctx, l.state.sealed)
+	for l.state.successor > l.number() {
+		next, err := a.replay(ctx, l.state.successor)
 		if err != nil {
 			return nil, err
 		}
@@ -334,7 +334,7 @@ func (a *acquirer) await(ctx context.Context, l *topicLog) error {
 			return err
 		}
 		switch {
-		case s.sealed != 0: // the owner has begun a new generation
+		case s.successor != 0: // the owner has begun a new generation
 			return errMoved
 		case s.last != before && !s.released && !departed(ctx, a.stream.caps.Peers, s.lease.addresses):
 			// A killed owner's in-flight write does not prove that it is alive.

@@ -17,18 +17,18 @@ const chunkSize = 1 << 20
 //
 //  1. copy, once for each write. The new topic gets the content, what has changed meanwhile, and
 //     then a record of the result's size and checksum.
-//  2. seal. The old topic gets the new one's number, which makes the new one authoritative. Later
-//     writes to the old one are ignored.
-//  3. mark. The new topic gets its mark, and the old one is retired.
+//  2. seal. The old topic gets the new one's number, which cannot be undone: later writes to the
+//     old one are ignored.
+//  3. mark. The new topic gets its mark, which makes it authoritative, and the old one is retired.
 //
 // After an error, the loop calls abandon.
 type compaction struct {
 	holder   *holder
 	stream   *stream
 	from, to *topicLog // to is nil until the first copy
-	stage    stage
-	// serving is true if commits continue. They go to the old topic between the writes of the content,
-	// and to the new one along with the mark.
+	stage    stage     // tells the loop which step is next; see situation
+	// serving is true if commits continue. Until the seal, they go to the old topic, between the writes of the
+	// content. After it, they go to the new one.
 	serving bool
 	repair  bool // the compaction replaces a log whose end the server has lost
 
@@ -42,8 +42,8 @@ func (c *compaction) copy(ctx context.Context) (err error) {
 	var rec record
 	switch {
 	case c.to == nil:
-		c.to, err = c.stream.createNext(ctx)
-		c.to.state.content = nil // the content is in memory already; see state.content
+		c.to, err = c.stream.createNext(ctx) // returns a log even with an error, so that abandon can delete its topic
+		c.to.state.content = nil             // the content is in memory already; see state.content
 		return err
 	case c.pull == nil:
 		rec = record{kind: kindBegin, number: c.to.number(), previous: c.from.number(), lease: c.holder.describe(ctx)}
@@ -57,6 +57,9 @@ func (c *compaction) copy(ctx context.Context) (err error) {
 // records yields the new generation's initial content: first a snapshot of the map, then the changes that were
 // committed while the snapshot was written, and then a record of kindComplete. That record is sent last, and
 // alone. So if a reader finds it, the generation has every commit of the old one, whatever the server has lost after it.
+//
+// copy pulls one record for each write. records advances c.stage as it goes, so the loop sees the new stage once the
+// first record of that stage is written.
 func (c *compaction) records(yield func(record) bool) {
 	content := c.from.state.content.snapshot()
 	endTracking := c.from.state.content.track()

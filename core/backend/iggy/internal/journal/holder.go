@@ -78,7 +78,7 @@ func (h *holder) claim(ctx context.Context, l *topicLog) error {
 	}
 	err := h.append(ctx, l, entries...)
 	// Another gateway has written first, and still owns this generation.
-	if errors.Is(err, errFenced) && !s.released && s.sealed == 0 {
+	if errors.Is(err, errFenced) && !s.released && s.successor == 0 {
 		return &OwnedError{h.opts.Stream, s.lease}
 	}
 	return err

@@ -160,9 +160,9 @@ func (l *topicLog) catchUp(ctx context.Context, entries []*entry, acknowledged b
 	})
 }
 
-// areOnlyNewRecords reports whether the acknowledged entries are the only new records in the log. The log end offset
-// would show that, but it also reads the first entry back: after a torn write, the server acknowledges the
-// next message and cannot return it.
+// areOnlyNewRecords reports whether the acknowledged entries are the only new records in the log. Besides comparing
+// the log end offset, it reads the first entry back, because after a torn write the server acknowledges the next
+// message and cannot return it.
 func (l *topicLog) areOnlyNewRecords(ctx context.Context, entries []*entry) (bool, error) {
 	p, err := l.poll(ctx, l.next, 1)
 	if err != nil {

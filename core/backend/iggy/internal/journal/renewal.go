@@ -28,6 +28,7 @@ func (r renewal) due(now time.Time) bool {
 		return !lease.Within(r.granted, r.interval, now) && now.Sub(r.wrote) >= r.interval/2
 	}
 	idle := now.Sub(r.wrote) >= r.interval
+	// A lease without connections makes a successor wait longer, so it is replaced well before the next renewal.
 	shouldListAgain := !r.unlisted.IsZero() && now.Sub(r.unlisted) >= r.interval/5
 	return idle || r.sendsHeld || r.reconnected || shouldListAgain
 }
@@ -39,6 +40,8 @@ func (r renewal) dueInCompaction(now time.Time) bool { return r.leaseTime > 0 &&
 // outlastsSeal reports whether a compaction that is catching up can do without a renewal. That is so if the
 // lease outlasts two more slow writes, each of a fifth of the lease time. At the end of a compaction, the
 // second of them is the seal, which renews the lease.
+//
+// The limit of 3/7 leaves a margin: 3/7 + 2/5 is 0.83 of the lease time, of which the owner may use 0.9 (lease.Usable).
 func (r renewal) outlastsSeal(now time.Time) bool {
 	return lease.Within(r.granted, r.leaseTime*3/7, now)
 }

@@ -47,14 +47,14 @@ func (j *Journal) repairFailed(ctx context.Context, err error) {
 // reopen returns what the server has left of the current generation, with the content from memory. It
 // claims that log again if the server has lost our claim.
 func (j *Journal) reopen(ctx context.Context, entries []*entry) (*topicLog, error) {
-	l, err := j.rereadMarked(ctx, entries)
-	// If the server has lost the mark, l is an earlier generation, which may be sealed. Move on to its successor as
+	remains, err := j.rereadMarked(ctx, entries)
+	// If the server has lost the mark, remains is an earlier generation, which may be sealed. Move on to its successor as
 	// long as the seal is our own, or names a generation no later than our current one. passed collects the
 	// generations that are left behind.
 	passed := []*topicLog{j.log}
-	for err == nil && l.state.sealed != 0 && (l.state.sealed <= j.log.number() || l.state.owns(j.holder.id)) {
-		passed = append(passed, l)
-		l, err = j.reread(ctx, l.state.sealed, entries)
+	for err == nil && remains.state.successor != 0 && (remains.state.successor <= j.log.number() || remains.state.owns(j.holder.id)) {
+		passed = append(passed, remains)
+		remains, err = j.reread(ctx, remains.state.successor, entries)
 	}
 	switch {
 	case outcomeOf(err) == writeFenced:
@@ -62,23 +62,24 @@ func (j *Journal) reopen(ctx context.Context, entries []*entry) (*topicLog, erro
 	case err != nil:
 		return nil, unavailable(err)
 	// Another gateway has taken over: it has sealed the log, or the log's owner is neither we nor one of our
-	// predecessors.
-	case l.state.sealed != 0, l.state.last != none && !slices.Contains(j.log.state.owners, l.state.owner):
-		return nil, fencedBy(l.state.lease)
+	// predecessors, which j.log.state.owners lists.
+	case remains.state.successor != 0, remains.state.last != none && !slices.Contains(j.log.state.owners, remains.state.owner):
+		return nil, fencedBy(remains.state.lease)
 	}
 	for _, e := range missing(entries) {
 		e.payload = nil // it needs a new sequence number
 	}
-	l.state.content, l.state.owners = j.content, j.log.state.owners
-	if !l.state.owns(j.holder.id) {
-		if err := j.holder.claim(ctx, l); err != nil {
+	// The content in memory is complete, unlike the one that was just read. The compaction copies it from here.
+	remains.state.content, remains.state.owners = j.content, j.log.state.owners
+	if !remains.state.owns(j.holder.id) {
+		if err := j.holder.claim(ctx, remains); err != nil {
 			return nil, err
 		}
 	}
 	for _, replaced := range passed {
-		j.stream.retire(replaced) // nothing is deleted until l has been repaired
+		j.stream.retire(replaced) // nothing is deleted until remains has been repaired
 	}
-	return l, nil
+	return remains, nil
 }
 
 // rereadMarked replays the newest of our generations that still has its mark, or else the current one.

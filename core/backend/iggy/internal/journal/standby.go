@@ -135,7 +135,7 @@ func (a *acquirer) standBy(ctx context.Context, l *topicLog) error {
 		switch {
 		case errors.Is(err, backend.ErrStorage):
 			return err
-		case s.sealed != 0, l.skips != skips: // a skipped record may only have been slow to appear
+		case s.successor != 0, l.skips != skips: // a skipped record may only have been slow to appear
 			return errResync
 		case err == nil:
 			polled = time.Now()
@@ -235,7 +235,7 @@ func (a *acquirer) poll(ctx context.Context, l *topicLog) error {
 	}
 	err := l.follow(ctx)
 	// The content may be incomplete if a later generation exists, or if offsets were skipped.
-	if current && err == nil && l.state.sealed == 0 && l.skips == 0 {
+	if current && err == nil && l.state.successor == 0 && l.skips == 0 {
 		a.opts.Deployment.Observe(l.state.content, began)
 	}
 	return err

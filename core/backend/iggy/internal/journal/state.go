@@ -21,10 +21,10 @@ type state struct {
 	version  byte   // the highest of any lease
 	last     uint64 // the offset of the last valid record, or none
 
-	number   uint64 // of the generation
-	complete bool   // the initial content is complete
-	marked   bool   // the generation is authoritative
-	sealed   uint64 // the next generation, 0 for none
+	number    uint64 // of the generation
+	complete  bool   // the initial content is complete
+	marked    bool   // the generation is authoritative
+	successor uint64 // the generation that the seal names, or 0 if the log is not sealed
 
 	// content is nil while the owner writes a generation's initial content, which
 	// it already has in memory.
@@ -49,7 +49,7 @@ func (s *state) apply(offset uint64, r *record) (bool, error) {
 		return s.begin(offset, r), nil
 	case r.kind == kindClaim:
 		return s.claim(offset, r), nil
-	case !s.owns(r.owner) || s.sealed != 0:
+	case !s.owns(r.owner) || s.successor != 0:
 		return false, nil
 	}
 	if !s.trackSequence(r) {
@@ -68,7 +68,7 @@ func (s *state) apply(offset uint64, r *record) (bool, error) {
 	case kindComplete:
 		return true, s.completeContent(r)
 	case kindSeal:
-		s.sealed = r.number
+		s.successor = r.number
 	case kindMark:
 		s.marked = s.complete
 	}
@@ -96,7 +96,7 @@ func (s *state) begin(offset uint64, r *record) bool {
 // claim accepts a claim whose writer saw the last valid record. Otherwise a
 // live owner or another candidate wrote first.
 func (s *state) claim(offset uint64, r *record) bool {
-	if s.sealed != 0 || s.last == none || r.after != s.last {
+	if s.successor != 0 || s.last == none || r.after != s.last {
 		return false
 	}
 	s.own(offset, r)

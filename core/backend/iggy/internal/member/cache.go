@@ -46,9 +46,9 @@ func newCache(self protocol.Header, changed func([]string)) *cache {
 	return c
 }
 
-// check returns an error if this release cannot read one of the values. A controller of a newer release may write
+// checkReadable returns an error if this release cannot read one of the values. A controller of a newer release may write
 // those.
-func check(changes []protocol.Change) error {
+func checkReadable(changes []protocol.Change) error {
 	for _, c := range changes {
 		if c.Delete {
 			continue
@@ -68,7 +68,7 @@ func (c *cache) replace(snapshot *pairs.Map, at cursor) {
 
 // apply updates the cache with the commits that follow the published position.
 func (c *cache) apply(commits protocol.FetchResponse) error {
-	if err := check(commits.Changes); err != nil {
+	if err := checkReadable(commits.Changes); err != nil {
 		return err
 	}
 	protocol.Apply(c.latest, commits.Changes)

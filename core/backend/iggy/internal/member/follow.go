@@ -70,7 +70,7 @@ func (m *Member) loadSnapshot(ctx context.Context, from *controller) (err error)
 	for {
 		page, err := send(ctx, m.client, from, protocol.Snapshot, request)
 		if err == nil {
-			err = check(page.Pairs)
+			err = checkReadable(page.Pairs)
 		}
 		if err != nil {
 			return err
@@ -84,8 +84,10 @@ func (m *Member) loadSnapshot(ctx context.Context, from *controller) (err error)
 	}
 }
 
-// keepLease renews the lease until it ends or the member is promoted. Each renewal also proves to accessWatch that the
-// cache is current, so even a long lease is renewed twice within entrysync.MaxStale.
+// keepLease renews the lease until it ends or the member is promoted.
+//
+// A member may use cached ACLs and users only for entrysync.MaxStale after it last knew them to be current (see
+// accessWatch). Each renewal proves that they are, so even a long lease is renewed twice within that time.
 func (m *Member) keepLease(ctx context.Context) {
 	interval := min(m.lease.grace/leases.RenewalsPerGrace, entrysync.MaxStale/2)
 	var (
@@ -157,7 +159,7 @@ func (m *Member) renew(ctx context.Context, confirm bool, waited time.Duration) 
 		err = m.client.await(ctx, to, position)
 	}
 	if err != nil {
-		return scaleout.ReadOnly(err)
+		return scaleout.ReadOnly(err) // a renewal may be repeated, so an unknown outcome counts as a plain failure
 	}
 	return m.lease.extend(requested)
 }

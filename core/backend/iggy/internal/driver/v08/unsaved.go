@@ -36,7 +36,8 @@ func (t tail) unsaved(known driver.FailedSend) (from uint64, unsaved bool, err e
 	if err != nil || last == nil {
 		return 0, false, err
 	}
-	// Find the first offset of the last send. All messages of a send have the same timestamp.
+	// Find the first offset of the last send. All messages of a send have the same timestamp, so poll from just before
+	// that. The response can begin with the remains of a torn write (see tornWrites), so its last message counts.
 	polled, err = t.poll(iggcon.TimestampPollingStrategy(max(last.Timestamp, 1)-1), 1)
 	if err != nil {
 		return 0, false, err
@@ -55,8 +56,11 @@ func (t tail) unsaved(known driver.FailedSend) (from uint64, unsaved bool, err e
 
 // servedFromMemory reports whether the last send, which begins at the offset from, is unsaved. It polls by timestamp,
 // starting in the previous send. The server reads that range from disk, and appends the messages of a failed send
-// from memory. If the segment write failed, the disk read returns nothing, so the previous send is missing. If the
-// index write failed, the disk read succeeds, so the last send appears twice.
+// from memory. If the previous send is A and the last one is B, the response has:
+//
+//   - A, B if B is saved.
+//   - Only B if the write to the segment has failed, because the read from disk then returns nothing.
+//   - A, B, B if the write to the index has failed, because B then comes from both disk and memory.
 func (t tail) servedFromMemory(from uint64, last *iggcon.MessageHeader) (bool, error) {
 	var previous *iggcon.MessageHeader
 	if from > 0 {

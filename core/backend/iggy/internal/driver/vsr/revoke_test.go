@@ -141,7 +141,7 @@ func retryBeforeLateSends(f proxied) {
 			return err
 		})
 		for range extraLogins {
-			require.NoError(f, server09{f.Driver}.metadataBarrier(f.Context()))
+			require.NoError(f, server09{f.Driver}.singleMetadataBarrier(f.Context()))
 		}
 		require.NoError(f, lost.Settle(f.Context()))
 		want[f.send("retry")] = "retry"

@@ -19,6 +19,13 @@ import (
 // This file implements driver.Unanswered.Settle: after a write without a conclusive response, it waits until that
 // write has taken effect or never will. Most of it is for server 0.9, together with revoke.go. server010.go has the
 // steps for server 0.10.
+//
+// A "barrier" is a request that takes the same queue as the unanswered write. Once it has a response, the write cannot
+// be in that queue any more. Which request serves as one depends on the server and on what was written:
+//
+//	               metadata                records
+//	single server  singleMetadataBarrier   singlePartitionBarrier
+//	cluster        barrier: confirmLeader  barrier: sync
 
 const (
 	// routingWait exceeds the 50 ms at which the server retries a request for a partition
@@ -44,7 +51,7 @@ func (d *Driver) unanswered(target partition, cause error) error {
 //
 // These steps suffice only for a single server. A cluster needs settleReplicated.
 func (d server09) settle(ctx context.Context, target partition, lost *pool.LostError) error {
-	if target == metadata {
+	if target == metadata { // end the sessions of lost changes, so that a proxy cannot deliver those later
 		if err := untilReachable(ctx, d.revoker.revokeChanges); err != nil {
 			return err
 		}
@@ -58,10 +65,10 @@ func (d server09) settle(ctx context.Context, target partition, lost *pool.LostE
 		}
 	}
 	if target == metadata {
-		return untilReachable(ctx, d.metadataBarrier)
+		return untilReachable(ctx, d.singleMetadataBarrier)
 	}
-	defer d.emptyLogs.written(target)
-	barrier := func(ctx context.Context) error { return d.partitionBarrier(ctx, target) }
+	defer d.emptyLogs.written(target) // the send may have been stored, so the log no longer counts as empty
+	barrier := func(ctx context.Context) error { return d.singlePartitionBarrier(ctx, target) }
 	if err := untilReachable(ctx, barrier); err != nil {
 		return err
 	}
@@ -135,9 +142,9 @@ func (d server09) clientsAt(ctx context.Context, target partition) ([]string, er
 	return clients, nil
 }
 
-// metadataBarrier is the metadata barrier for a single server. It logs in, which is a metadata write that has no
+// singleMetadataBarrier logs in, which is a metadata write that has no
 // lasting effect and needs no permission.
-func (d server09) metadataBarrier(ctx context.Context) error {
+func (d server09) singleMetadataBarrier(ctx context.Context) error {
 	server := d.nodes.Nodes()[0]
 	if err := server.Login(ctx, server.Credentials()); err != nil {
 		return driver.Unavailable(err)
@@ -145,9 +152,9 @@ func (d server09) metadataBarrier(ctx context.Context) error {
 	return nil
 }
 
-// partitionBarrier deletes a consumer offset that does not exist. The partition rejects
+// singlePartitionBarrier deletes a consumer offset that does not exist. The partition rejects
 // that in order with its sends, and nothing is stored.
-func (d server09) partitionBarrier(ctx context.Context, p partition) error {
+func (d server09) singlePartitionBarrier(ctx context.Context, p partition) error {
 	_, err := d.exchange(ctx, p, d.barrierRequest(p, codec.DeleteConsumerOffset(barrierConsumer, p.topic.Stream, p.topic.Name, p.id)))
 	if u := driver.AsUnanswered(err); u != nil {
 		return driver.Unavailable(u.Cause)
