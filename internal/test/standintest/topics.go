@@ -22,6 +22,12 @@ func (t *topic) totals() (size, messages uint64) {
 	return size, messages
 }
 
+// is08 reports whether the topic is on server 0.8, which has no options.
+func (t *topic) is08() bool { return t.explicit == nil }
+
+// is010 reports whether the topic is on server 0.10, the only one that numbers its metadata writes.
+func (t *topic) is010() bool { return t.createdOp != 0 }
+
 // describe encodes a topic without its partitions. The layout depends on the server.
 func (t *topic) describe(w *writer) {
 	size, messages := t.totals()
@@ -29,18 +35,18 @@ func (t *topic) describe(w *writer) {
 	w.u64(t.created.now)
 	w.u32(uint32(len(t.partitions)))
 	// Server 0.10 has these settings only among the options.
-	if t.createdOp == 0 {
+	if !t.is010() {
 		w.u64(t.expiry)
 		w.u8(t.compression)
 		w.u64(t.maxSize)
 	}
-	if t.explicit == nil {
+	if t.is08() {
 		w.u8(t.replication)
 	}
 	w.u64(size)
 	w.u64(messages)
 	w.string8(t.name)
-	if t.explicit != nil {
+	if !t.is08() {
 		w.string32(string(t.explicit.Append(nil)))
 		w.string32(string(t.derived.Append(nil)))
 	}
@@ -48,15 +54,19 @@ func (t *topic) describe(w *writer) {
 
 // describeAll encodes a topic and its partitions. The response to a creation reports no segments, for which
 // withSegments is false. Otherwise server 0.8 reports one for each partition, and later servers the true number.
-func (t *topic) describeAll(w *writer, segments uint32) {
+func (t *topic) describeAll(w *writer, withSegments bool) {
 	t.describe(w)
 	for id, p := range t.partitions {
 		w.u32(uint32(id))
 		w.u64(p.created.now)
-		if t.explicit != nil && segments > 0 {
-			segments = uint32(len(p.segments))
+		switch {
+		case !withSegments:
+			w.u32(0)
+		case t.is08():
+			w.u32(1)
+		default:
+			w.u32(uint32(len(p.segments)))
 		}
-		w.u32(segments)
 		w.u64(p.current())
 		w.u64(p.size)
 		w.u64(uint64(len(p.messages)))
@@ -70,14 +80,14 @@ func (cat *catalog) getTopic(_ *conn, body *reader) (uint32, []byte) {
 		return 0, nil
 	}
 	var w writer
-	t.describeAll(&w, 1)
+	t.describeAll(&w, true)
 	return 0, w
 }
 
 func (cat *catalog) getTopics(c *conn, body *reader) (uint32, []byte) {
 	var topics []*topic
 	if st := cat.disk.stream(body.identifier()); st != nil {
-		topics = slices.DeleteFunc(st.topics.all(), c.misses)
+		topics = slices.DeleteFunc(st.topics.all(), c.misses) // a lagging node lacks the newest
 	}
 	var w writer
 	if cat.options.Build.is09() {
@@ -94,7 +104,7 @@ func (t *topic) settings(body *reader) (status uint32) {
 	t.compression = body.u8()
 	t.expiry = body.u64()
 	t.maxSize = body.u64()
-	t.asked = [2]uint64{t.expiry, t.maxSize}
+	t.asked = [2]uint64{t.expiry, t.maxSize} // before the server puts its defaults in place of 0
 	t.replication = max(body.u8(), 1)
 	t.name = body.name()
 	if body.failed == 0 && t.compression != 1 && t.compression != 2 {
@@ -126,7 +136,7 @@ func (cat *catalog) createTopic(_ *conn, body *reader) (uint32, []byte) {
 	t.grow(int(count), t.created)
 	t.id = st.topics.add(t)
 	var w writer
-	t.describeAll(&w, 0)
+	t.describeAll(&w, false)
 	return 0, w
 }
 
@@ -171,7 +181,7 @@ func (cat *catalog) deleteTopic(_ *conn, body *reader) (uint32, []byte) {
 	}
 	st, t, status := cat.disk.find(streamID, topicID)
 	if status == 0 {
-		cat.disk.vacate(st, t, 0)
+		cat.disk.vacate(st, t, 0) // a crash can leave the files to the next topic in this place
 		st.topics.remove(t.id)
 	}
 	return status, nil

@@ -88,14 +88,17 @@ func (x *Index) Rebuild(end, covered, now int64, scan func(apply func(*record.Ba
 	x.producers, x.open, x.aborted, x.instance = nil, nil, nil, 0
 	find := backend.Stable{Aborted: known}.AbortFinder()
 	err := scan(func(b *record.Batch) {
-		p := before[b.ProducerID]
-		wasOpen := p.isOpen() && b.BaseOffset >= p.first
-		// Skip the batches of transactions whose outcome is known, so that they do not become open again.
-		if _, aborted := find(b.ProducerID, b.BaseOffset); b.Control() || !aborted && (wasOpen || b.BaseOffset >= covered) {
+		former := before[b.ProducerID] // the producer's state before the truncation
+		wasOpen := former.isOpen() && b.BaseOffset >= former.first
+		_, aborted := find(b.ProducerID, b.BaseOffset)
+		committed := !wasOpen && b.BaseOffset < covered
+		// Skip the records of transactions whose outcome is known, so that those do not become open again.
+		if b.Control() || !aborted && !committed {
 			x.Apply(b, now)
 		}
-		if again := x.producers[b.ProducerID]; wasOpen && again.isOpen() && again.first == p.first {
-			again.doubtBefore = max(again.doubtBefore, p.doubtBefore)
+		// A transaction that was in doubt, and is open again, stays in doubt.
+		if rebuilt := x.producers[b.ProducerID]; wasOpen && rebuilt.isOpen() && rebuilt.first == former.first {
+			rebuilt.doubtBefore = max(rebuilt.doubtBefore, former.doubtBefore)
 		}
 	})
 	x.setAborted(slices.Concat(known, x.aborted))

@@ -266,53 +266,49 @@ func (l *topicLog) read(ctx context.Context, end uint64, seen func(iggcon.Messag
 		case l.sparse && gotNothing && l.next == 0 && p.Current+1 == end:
 			// The driver has checked that the log is empty. A power failure can leave it so, and keep its offsets.
 			l.skip(end, errors.New("the topic has lost all its messages"))
-			continue
 		case l.sparse && (unreadable || gotNothing):
 			return driver.FailedRead(l.at, 0) // only a later message proves a gap
 		case n > 1 && (unreadable || gotNothing || errors.Is(err, driver.ErrReplyTooLarge)):
 			// One message of a failed write makes the server return nothing for the whole range.
 			l.limit = n / 2
-			continue
 		case unreadable:
 			if err := l.recoverOrSkip(ctx, end, err, seen); err != nil {
 				return err
 			}
-			continue
 		case err != nil:
 			return err
-		case len(p.Messages) > 0 && l.sparse && p.Messages[0].Header.Offset >= end:
+		case gotNothing:
+			if empty, err = l.handleEmptyPoll(ctx, end, empty+1, seen); err != nil {
+				return err
+			}
+		case l.sparse && p.Messages[0].Header.Offset >= end:
 			// The next message lies beyond end, so the rest of the range is a gap.
 			l.next, l.tail = end, iggcon.MessageID{}
-			continue
-		case len(p.Messages) > 0:
+		default:
 			if err := l.takeAll(p.Messages, end, seen); err != nil {
 				return err
 			}
 			empty = 0
-			continue
-		}
-		// A poll of this one offset has returned nothing. The server may be slow to show the message, may be
-		// unable to find it by its offset, or may not have it.
-		empty++
-		isLastPoll := empty >= l.pollLimit(end)
-		if l.misread || isLastPoll {
-			there, err := l.readFromFound(ctx, end, seen)
-			if err != nil {
-				return err
-			}
-			if there {
-				empty = 0
-				continue
-			}
-		}
-		if isLastPoll {
-			l.skip(l.next+1, errors.New("no message at this offset"))
-			empty = 0
-		} else if err := pause(ctx, empty); err != nil {
-			return err
 		}
 	}
 	return nil
+}
+
+// handleEmptyPoll is called when the single offset next has been polled empty times without a result. The server may be
+// slow to show the message, may be unable to find it by its offset, or may not have it. So handleEmptyPoll pauses, reads
+// the message from an earlier offset, or skips it. It returns empty, or 0 if it has moved on.
+func (l *topicLog) handleEmptyPoll(ctx context.Context, end uint64, empty int, seen func(iggcon.MessageID, *record)) (int, error) {
+	isLastPoll := empty >= l.pollLimit(end)
+	if l.misread || isLastPoll {
+		if there, err := l.readFromFound(ctx, end, seen); there || err != nil {
+			return 0, err
+		}
+	}
+	if isLastPoll {
+		l.skip(l.next+1, errors.New("no message at this offset"))
+		return 0, nil
+	}
+	return empty, pause(ctx, empty)
 }
 
 // pollLimit returns how many empty polls it takes to skip the offset at next. Inside

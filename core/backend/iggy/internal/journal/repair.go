@@ -48,11 +48,10 @@ func (j *Journal) repairFailed(ctx context.Context, err error) {
 // claims that log again if the server has lost our claim.
 func (j *Journal) reopen(ctx context.Context, entries []*entry) (*topicLog, error) {
 	remains, err := j.rereadMarked(ctx, entries)
-	// If the server has lost the mark, remains is an earlier generation, which may be sealed. Move on to its successor as
-	// long as the seal is our own, or names a generation no later than our current one. passed collects the
-	// generations that are left behind.
+	// If the server has lost the mark, remains is an earlier generation, which may be sealed. Move on to its successor
+	// unless that is another gateway's. passed collects the generations that are left behind.
 	passed := []*topicLog{j.log}
-	for err == nil && remains.state.successor != 0 && (remains.state.successor <= j.log.number() || remains.state.owns(j.holder.id)) {
+	for err == nil && j.leadsToOurs(remains.state) {
 		passed = append(passed, remains)
 		remains, err = j.reread(ctx, remains.state.successor, entries)
 	}
@@ -80,6 +79,12 @@ func (j *Journal) reopen(ctx context.Context, entries []*entry) (*topicLog, erro
 		j.stream.retire(replaced) // nothing is deleted until remains has been repaired
 	}
 	return remains, nil
+}
+
+// leadsToOurs reports whether a generation is sealed in favor of one of ours: the seal is our own, or names a generation
+// no later than our current one.
+func (j *Journal) leadsToOurs(s *state) bool {
+	return s.successor != 0 && (s.successor <= j.log.number() || s.owns(j.holder.id))
 }
 
 // rereadMarked replays the newest of our generations that still has its mark, or else the current one.

@@ -90,11 +90,8 @@ func (m *Member) loadSnapshot(ctx context.Context, from *controller) (err error)
 // accessWatch). Each renewal proves that they are, so even a long lease is renewed twice within that time.
 func (m *Member) keepLease(ctx context.Context) {
 	interval := min(m.lease.grace/leases.RenewalsPerGrace, entrysync.MaxStale/2)
-	var (
-		asked          *controller // has been asked since waitingSince without a grant; nil after a grant
-		waitingSince   time.Time
-		wasUnreachable bool
-	)
+	var ungranted grantWait
+	wasUnreachable := false
 	for wait := interval; ; {
 		select {
 		case <-time.After(wait):
@@ -104,16 +101,13 @@ func (m *Member) keepLease(ctx context.Context) {
 		if m.lease.promoted() || m.lease.check() != nil {
 			return
 		}
-		// The wait restarts after a grant and with each new controller, and does not count while there is none.
-		if to := m.client.source(); to != asked || to == nil {
-			asked, waitingSince = to, time.Now()
-		}
+		ungranted.ask(m.client.source())
 		began := time.Now()
 		attempt, cancel := context.WithTimeout(ctx, m.cfg.LeaseTime/2)
-		err := m.renew(attempt, false, time.Since(waitingSince))
+		err := m.renew(attempt, false, time.Since(ungranted.since))
 		cancel()
 		if err == nil {
-			asked = nil
+			ungranted = grantWait{}
 		}
 		m.failures.report(err)
 		unreachable := m.Unreachable()
@@ -125,6 +119,20 @@ func (m *Member) keepLease(ctx context.Context) {
 		if err != nil {
 			wait = min(interval, retryInterval)
 		}
+	}
+}
+
+// grantWait measures how long a member has been asking one controller without getting a grant.
+type grantWait struct {
+	asked *controller // nil after a grant
+	since time.Time
+}
+
+// ask is called before each request. The wait begins again after a grant and with each new controller. While there is no
+// controller, it begins again every time, so that time does not count.
+func (w *grantWait) ask(to *controller) {
+	if to == nil || to != w.asked {
+		w.asked, w.since = to, time.Now()
 	}
 }
 

@@ -1,7 +1,6 @@
 package member
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -65,20 +64,24 @@ func (l *lease) begun() bool { return !l.Granted().IsZero() }
 
 // current returns nil if no other gateway can have been given the member's partitions yet. It may wait for a
 // confirmation.
-func (l *lease) current(ctx context.Context) (err error) {
+func (l *lease) current(ctx context.Context) error {
+	var unconfirmed error
 	if l.check() == nil && !l.promoted() {
-		err = l.Await(ctx, l.granting.Done())
+		unconfirmed = l.Await(ctx, l.granting.Done())
 	}
-	// A promotion can end the lease. If own were loaded after the check below, that end could be missed.
+	// promote first ends a lease that has run out, and then stores own. Reading them in the opposite order here ensures
+	// that whoever sees own also sees that end.
 	own := l.own.Load()
 	if own == nil && l.lapsed() {
-		err = leases.ErrUnconfirmed
+		unconfirmed = leases.ErrUnconfirmed
 	}
-	// The end of the lease overrides any other result. Otherwise err decides, unless the member is promoted.
-	if ended := l.check(); ended != nil || own == nil {
-		return cmp.Or(ended, err)
+	if ended := l.check(); ended != nil {
+		return ended
 	}
-	return (*own).Current(ctx)
+	if own != nil {
+		return (*own).Current(ctx) // the grants no longer matter
+	}
+	return unconfirmed
 }
 
 // lapsed reports whether the last grant has run out. The member does not act then.

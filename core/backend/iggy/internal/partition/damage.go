@@ -107,24 +107,27 @@ func (l *Logs) AcceptLoss(ctx context.Context, id backend.Partition, principal s
 //   - Any other error is returned.
 //
 // If this gateway does not have the partition, the error is that of use, or else backend.ErrNotLeader.
-func (l *Logs) findLoss(ctx context.Context, id backend.Partition, use func() error) (p *Partition, found loss.Finding, err error) {
-	if p = l.find(id); p != nil {
+func (l *Logs) findLoss(ctx context.Context, id backend.Partition, use func() error) (*Partition, loss.Finding, error) {
+	if p := l.find(id); p != nil {
 		p.loss.RecheckBase(ctx)
 	}
 	useErr := use()
-	refusal, refused := errors.AsType[loss.Refusal](useErr)
-	p = l.find(id)
-	switch {
-	case p != nil && refused:
+	p := l.find(id) // use may have opened it
+	if p == nil {
+		return nil, loss.Finding{}, cmp.Or(useErr, backend.ErrNotLeader)
+	}
+	if refusal, ok := errors.AsType[loss.Refusal](useErr); ok {
 		return p, refusal.Finding, nil
-	case p == nil, useErr != nil && !errors.Is(useErr, driver.ErrFailedRead):
-		return nil, found, cmp.Or(useErr, backend.ErrNotLeader)
-	case useErr == nil:
-		found, err = p.loss.FindDamagedPages(ctx)
 	}
-	if err == nil && found.Empty() {
-		found, err = p.findHole(ctx)
+	if useErr != nil && !errors.Is(useErr, driver.ErrFailedRead) {
+		return nil, loss.Finding{}, useErr
 	}
+	if useErr == nil {
+		if found, err := p.loss.FindDamagedPages(ctx); err != nil || !found.Empty() {
+			return p, found, err
+		}
+	}
+	found, err := p.findHole(ctx)
 	if found.Empty() {
 		err = cmp.Or(err, useErr)
 	}
@@ -172,25 +175,13 @@ func (p *Partition) checkHoles(ctx context.Context, thorough bool) error {
 	if err := p.followLog(ctx); err != nil && !errors.Is(err, driver.ErrFailedRead) {
 		return err
 	}
-	poll := stored.PollFunc(p.log.Poll)
 	for _, known := range p.hidden.Holes.Pending() {
-		firstFails, err := poll.Fails(ctx, known.First)
-		lastFails := firstFails
-		if err == nil && firstFails {
-			lastFails, err = poll.Fails(ctx, known.Next-1)
-		}
+		h, remains, err := p.measureHole(ctx, known, thorough)
 		if err != nil {
 			return err
 		}
-		h := known
-		if thorough || !lastFails {
-			p.hidden.Holes.Remove(func(other bounds.Hole) bool { return other == known })
-			if !firstFails { // a reader that meets the rest of the hole finds it again
-				continue
-			}
-			if h, err = p.log.HoleAt(ctx, poll, known.First); err != nil {
-				return err
-			}
+		if !remains {
+			continue
 		}
 		if h, err = p.numberHole(ctx, h); err != nil {
 			return err
@@ -202,6 +193,31 @@ func (p *Partition) checkHoles(ctx context.Context, thorough bool) error {
 		}
 	}
 	return nil
+}
+
+// measureHole returns a pending hole as it is now. If its first message has become readable, the hole is forgotten and
+// remains is false. A reader that meets the rest of it finds that again.
+func (p *Partition) measureHole(ctx context.Context, known bounds.Hole, thorough bool) (h bounds.Hole, remains bool, _ error) {
+	poll := stored.PollFunc(p.log.Poll)
+	forget := func() { p.hidden.Holes.Remove(func(other bounds.Hole) bool { return other == known }) }
+	firstFails, err := poll.Fails(ctx, known.First)
+	if err != nil {
+		return h, false, err
+	}
+	if !firstFails {
+		forget()
+		return h, false, nil
+	}
+	lastFails, err := poll.Fails(ctx, known.Next-1)
+	if err != nil {
+		return h, false, err
+	}
+	if lastFails && !thorough {
+		return known, true, nil
+	}
+	forget() // otherwise HoleAt would return it without a search
+	h, err = p.log.HoleAt(ctx, poll, known.First)
+	return h, err == nil, err
 }
 
 // numberHole returns h with its Kafka offsets, From and To. To is backend.UnknownEnd if the hole ends the log, and so

@@ -38,7 +38,7 @@ func (t tail) unsaved(known driver.FailedSend) (from uint64, unsaved bool, err e
 	}
 	// Find the first offset of the last send. All messages of a send have the same timestamp, so poll from just before
 	// that. The response can begin with the remains of a torn write (see tornWrites), so its last message counts.
-	polled, err = t.poll(iggcon.TimestampPollingStrategy(max(last.Timestamp, 1)-1), 1)
+	polled, err = t.poll(iggcon.TimestampPollingStrategy(justBefore(last)), 1)
 	if err != nil {
 		return 0, false, err
 	}
@@ -69,7 +69,7 @@ func (t tail) servedFromMemory(from uint64, last *iggcon.MessageHeader) (bool, e
 			return false, err
 		}
 	}
-	since := max(last.Timestamp, 1) - 1
+	since := justBefore(last)
 	hasPrevious := previous != nil && previous.Timestamp < last.Timestamp
 	if hasPrevious {
 		since = previous.Timestamp
@@ -89,6 +89,9 @@ func (t tail) servedFromMemory(from uint64, last *iggcon.MessageHeader) (bool, e
 	segmentWriteFailed := hasPrevious && polled.Messages[0].Header.Offset >= from
 	return indexWriteFailed || segmentWriteFailed, nil
 }
+
+// justBefore returns the microsecond before a message was appended, or 0.
+func justBefore(h *iggcon.MessageHeader) uint64 { return max(h.Timestamp, 1) - 1 }
 
 // maxTailMessages is a count that covers two sends. The response is limited by the end
 // of the log.

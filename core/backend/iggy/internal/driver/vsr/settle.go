@@ -88,11 +88,12 @@ func (d *Driver) barrier(ctx context.Context, target partition) error {
 		_, err := d.confirmLeader(ctx)
 		return err
 	}
-	// No barrier is possible if the server rejects it with a code, or if the log looks empty.
-	if err := d.sync(ctx, target); driver.Code(err) == 0 && !errors.Is(err, errMaybeEmpty) {
-		return err
+	err := d.sync(ctx, target)
+	rejected := driver.Code(err) != 0
+	if rejected || errors.Is(err, errMaybeEmpty) {
+		return nil // no barrier is possible
 	}
-	return nil
+	return err
 }
 
 // settleReplicated is settle for a cluster. A first barrier finds the primary, which is the only node that can still
