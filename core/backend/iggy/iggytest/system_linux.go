@@ -1,13 +1,12 @@
 package iggytest
 
 import (
-	"bytes"
 	"fmt"
 	"os"
-	"path/filepath"
-	"strconv"
 	"syscall"
 	"time"
+
+	"github.com/prometheus/procfs"
 )
 
 const (
@@ -47,15 +46,12 @@ func pause(p *os.Process) error {
 // stopped reports whether all threads of a process are in state T (stopped). A thread that waits in the kernel and
 // has not yet seen the signal does not count as stopped.
 func stopped(pid int) bool {
-	stats, err := filepath.Glob(filepath.Join("/proc", strconv.Itoa(pid), "task", "*", "stat"))
-	if err != nil || len(stats) == 0 {
+	threads, err := procfs.AllThreads(pid)
+	if err != nil || len(threads) == 0 {
 		return false
 	}
-	for _, name := range stats {
-		stat, err := os.ReadFile(name)
-		// The state is the letter after the name, which is in brackets.
-		at := bytes.LastIndexByte(stat, ')') + 2
-		if err != nil || at >= len(stat) || stat[at] != 'T' {
+	for _, thread := range threads {
+		if stat, err := thread.Stat(); err != nil || stat.State != "T" {
 			return false
 		}
 	}
