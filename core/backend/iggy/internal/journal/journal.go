@@ -115,11 +115,21 @@ func (j *Journal) Err() error { return j.queue.err() }
 //   - backend.ErrOutcomeUnknown: ctx ended before the outcome was known. The journal keeps checking, and View
 //     shows the changes once they are confirmed to be in the log.
 func (j *Journal) Commit(ctx context.Context, changes []Change) error {
+	return j.commitChanges(ctx, &commit{}, changes)
+}
+
+// CommitPipelined is Commit, and calls backend.Queued once no later commit can overtake this one. Commit must not do
+// so: its context may be that of an Append whose batches are not queued yet.
+func (j *Journal) CommitPipelined(ctx context.Context, changes []Change) error {
+	return j.commitChanges(ctx, &commit{pipelined: true}, changes)
+}
+
+func (j *Journal) commitChanges(ctx context.Context, c *commit, changes []Change) error {
 	size, err := sizeOf(changes)
 	if err != nil || len(changes) == 0 {
 		return err
 	}
-	return j.submit(ctx, &commit{}, appendChanges(make([]byte, 0, size), changes))
+	return j.submit(ctx, c, appendChanges(make([]byte, 0, size), changes))
 }
 
 // submit queues a commit with its encoded changes, if they are known, and waits for the result.

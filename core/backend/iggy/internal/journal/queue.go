@@ -39,6 +39,8 @@ type commit struct {
 	done   chan struct{}
 	err    error // valid after done
 	taken  bool  // the loop has dequeued it
+
+	pipelined bool // set by CommitPipelined
 }
 
 // answer completes a commit.
@@ -69,20 +71,13 @@ func newCommitQueue(stream string, log *zap.Logger) *commitQueue {
 	return &commitQueue{stream: stream, log: log, wake: make(chan struct{}, 1), closing: make(chan struct{}), lost: make(chan struct{})}
 }
 
-type queuedKey struct{}
-
-// WithQueued returns a context for one commit. The journal calls queued once no later commit can overtake that one.
-func WithQueued(ctx context.Context, queued func()) context.Context {
-	return context.WithValue(ctx, queuedKey{}, queued)
-}
-
 // submit queues a commit, and waits for its result.
 func (q *commitQueue) submit(ctx context.Context, c *commit) error {
 	if err := q.enqueue(c); err != nil {
 		return err
 	}
-	if queued, ok := ctx.Value(queuedKey{}).(func()); ok {
-		queued()
+	if c.pipelined {
+		backend.Queued(ctx)
 	}
 	select {
 	case <-c.done:
