@@ -216,8 +216,11 @@ func (p *Partition) measureHole(ctx context.Context, known bounds.Hole, thorough
 		return known, true, nil
 	}
 	forget() // otherwise HoleAt would return it without a search
-	h, err = p.log.HoleAt(ctx, poll, known.First)
-	return h, err == nil, err
+	if h, err = p.log.HoleAt(ctx, poll, known.First); err != nil {
+		p.hidden.Holes.Put(known) // nothing has shown that it is gone
+		return h, false, err
+	}
+	return h, true, nil
 }
 
 // numberHole returns h with its Kafka offsets, From and To. To is backend.UnknownEnd if the hole ends the log, and so

@@ -190,6 +190,33 @@ func TestHolesAreReportedWithOffsetsUntilTheyHeal(t *testing.T) {
 	}, noCache)
 }
 
+func TestHoleIsStillReportedAfterAnInterruptedMeasurement(t *testing.T) {
+	batchTest(t, func(t *testing.T, f *txnFakes) {
+		f.appendPairs(4)
+		f.damagePairs(1, 2)
+		f.requireReadable(2, false)
+		var failAfter func(polls int)
+		failAfter = func(polls int) {
+			if polls == 0 {
+				f.records.fail(backend.ErrUnavailable)
+			} else {
+				f.records.next(func() { failAfter(polls - 1) })
+			}
+		}
+		for polls := 0; ; polls++ {
+			failAfter(polls)
+			_, err := f.PendingLoss(t.Context(), f.id(0))
+			f.records.next(nil)
+			f.records.fail(nil)
+			require.EqualValues(t, 1, f.Damaged(), "Iggy has failed after %d polls", polls)
+			if err == nil {
+				return
+			}
+			require.ErrorIs(t, err, backend.ErrUnavailable)
+		}
+	}, noCache)
+}
+
 func TestLongHoleTakesFewPolls(t *testing.T) {
 	eachFormat(t, func(t *testing.T, f *txnFakes) {
 		f.writes.write(0, natives(numbers(3000)...))
