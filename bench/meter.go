@@ -2,12 +2,11 @@ package main
 
 import (
 	"context"
-	"fmt"
-	"os"
-	"path/filepath"
 	"strings"
 	"syscall"
 	"time"
+
+	"github.com/prometheus/procfs"
 )
 
 // usage is what a part of a measurement took.
@@ -91,16 +90,14 @@ func (t *target) cpuSince(before map[string]time.Duration) map[string]time.Durat
 
 // jitCPU returns the CPU time that the present compiler threads of a JVM have used, and 0 for other servers.
 func (t *target) jitCPU() (used time.Duration) {
-	threads, _ := filepath.Glob(fmt.Sprintf("/proc/%d/task/*", t.pid))
+	threads, _ := procfs.AllThreads(t.pid)
 	for _, thread := range threads {
-		name, _ := os.ReadFile(thread + "/comm")
-		if !strings.Contains(string(name), "CompilerThre") { // the kernel shortens the name
+		name, _ := thread.Comm()
+		if !strings.Contains(name, "CompilerThre") { // the kernel shortens the name
 			continue
 		}
-		stat, _ := os.ReadFile(thread + "/schedstat")
-		var running time.Duration
-		_, _ = fmt.Sscan(string(stat), &running) // the thread may have ended
-		used += running
+		stat, _ := thread.Schedstat()                  // the thread may have ended
+		used += time.Duration(stat.RunningNanoseconds) // #nosec G115 -- less than 292 years
 	}
 	return used
 }

@@ -1,15 +1,13 @@
 package main
 
 import (
-	"encoding/binary"
-	"encoding/hex"
+	"fmt"
 	"net"
 	"net/netip"
-	"os"
-	"path/filepath"
 	"slices"
-	"strconv"
 	"strings"
+
+	"github.com/prometheus/procfs"
 )
 
 // tcpSocket is a line of /proc/net/tcp.
@@ -23,49 +21,33 @@ type tcpSocket struct {
 type socketTable []tcpSocket
 
 // tcpSockets returns this machine's sockets, or none on another system than Linux.
-func tcpSockets() (sockets socketTable) {
-	for _, file := range []string{"/proc/net/tcp", "/proc/net/tcp6"} {
-		text, _ := os.ReadFile(file)
-		sockets = append(sockets, parseSockets(string(text))...)
-	}
-	return sockets
-}
+func tcpSockets() socketTable { return readSockets(procfs.DefaultMountPoint) }
 
-func parseSockets(text string) (sockets socketTable) {
-	const listenState = "0A"
-	for line := range strings.Lines(text) {
-		columns := strings.Fields(line)
-		if len(columns) < 10 {
-			continue
-		}
-		socket := tcpSocket{
-			link:      "socket:[" + columns[9] + "]",
-			local:     parseSocketAddress(columns[1]),
-			remote:    parseSocketAddress(columns[2]),
-			listening: columns[3] == listenState,
-		}
-		if socket.local.IsValid() { // the heading has no address
-			sockets = append(sockets, socket)
+// readSockets returns the sockets that the proc file system at a path lists.
+func readSockets(path string) (sockets socketTable) {
+	const listenState = 0x0A
+	proc, err := procfs.NewFS(path)
+	if err != nil {
+		return nil
+	}
+	//lint:ignore SA1019 netlink would be faster, but no measurement includes this
+	for _, read := range []func() (procfs.NetTCP, error){proc.NetTCP, proc.NetTCP6} {
+		lines, _ := read() // a kernel may lack IPv6
+		for _, line := range lines {
+			sockets = append(sockets, tcpSocket{
+				link:      fmt.Sprintf("socket:[%d]", line.Inode),
+				local:     socketAddress(line.LocalAddr, line.LocalPort),
+				remote:    socketAddress(line.RemAddr, line.RemPort),
+				listening: line.St == listenState,
+			})
 		}
 	}
 	return sockets
 }
 
-// parseSocketAddress reads an address such as 0100007F:2384, or returns an invalid one.
-// The kernel prints each four bytes of the IP address as a number in the machine's byte order.
-func parseSocketAddress(text string) netip.AddrPort {
-	hexIP, hexPort, _ := strings.Cut(text, ":")
-	words, ipErr := hex.DecodeString(hexIP)
-	port, portErr := strconv.ParseUint(hexPort, 16, 16)
-	if ipErr != nil || portErr != nil || len(words)%4 != 0 {
-		return netip.AddrPort{}
-	}
-	var bytes []byte
-	for word := range slices.Chunk(words, 4) {
-		bytes = binary.NativeEndian.AppendUint32(bytes, binary.BigEndian.Uint32(word))
-	}
-	ip, _ := netip.AddrFromSlice(bytes)
-	return netip.AddrPortFrom(ip.Unmap(), uint16(port))
+func socketAddress(ip net.IP, port uint64) netip.AddrPort {
+	address, _ := netip.AddrFromSlice(ip)
+	return netip.AddrPortFrom(address.Unmap(), uint16(port)) // #nosec G115 -- a port
 }
 
 // listeners returns the listening sockets, which are few even where a server has thousands of connections.
@@ -111,10 +93,13 @@ func isOwnIP(ip netip.Addr) bool {
 // socketOwners returns a process for each open socket, by its link. Only root sees those of other users.
 func socketOwners() map[string]int {
 	owners := map[string]int{}
-	fds, _ := filepath.Glob("/proc/[0-9]*/fd/*")
-	for _, fd := range fds {
-		if link, err := os.Readlink(fd); err == nil && strings.HasPrefix(link, "socket:") {
-			owners[link], _ = strconv.Atoi(strings.Split(fd, "/")[2])
+	processes, _ := procfs.AllProcs()
+	for _, process := range processes {
+		links, _ := process.FileDescriptorTargets()
+		for _, link := range links {
+			if strings.HasPrefix(link, "socket:") {
+				owners[link] = process.PID
+			}
 		}
 	}
 	return owners

@@ -4,6 +4,7 @@ import (
 	"net"
 	"net/netip"
 	"os"
+	"path/filepath"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -21,12 +22,15 @@ func TestServerIsFoundOnlyAtItsOwnAddress(t *testing.T) {
 		server.find()
 		require.True(t, server.local, host)
 		require.Equal(t, os.Getpid(), server.pid, host)
+		require.Positive(t, server.resident())
+		require.Positive(t, server.residentFiles())
 	}
 
 	other := &target{addr: net.JoinHostPort("127.0.0.2", port)}
 	other.find()
 	require.False(t, other.local)
 	require.Zero(t, other.pid)
+	require.Zero(t, other.resident())
 }
 
 func TestListenerOnAllAddressesIsNotARemoteServer(t *testing.T) {
@@ -42,24 +46,18 @@ func TestListenerOnAllAddressesIsNotARemoteServer(t *testing.T) {
 	}
 }
 
-// These lines are from a little-endian machine. Java's listener on 127.0.0.1 is an IPv6 socket, as in the last line.
-const socketLines = `  sl  local_address rem_address   st tx_queue rx_queue tr tm->when retrnsmt   uid  timeout inode
-   0: 0100007F:2384 0200007F:C350 01 00000000:00000000 00:00000000 00000000     0        0 11 1
-   1: 0000000000000000FFFF00000100007F:4A94 00000000000000000000000000000000:0000 0A 00000000:00000000 00:00000000 00000000  1000        0 12 1
-`
-
-func TestSocketsOfBothFamiliesAreParsed(t *testing.T) {
+// Java's listener on 127.0.0.1 is an IPv6 socket.
+func TestSocketsOfBothFamiliesAreRead(t *testing.T) {
+	proc := t.TempDir()
+	require.NoError(t, os.Mkdir(filepath.Join(proc, "net"), 0o700))
+	for file, line := range map[string]string{
+		"tcp":  "0: 0100007F:2384 0200007F:C350 01 00000000:00000000 00:00000000 00000000 0 0 11 1",
+		"tcp6": "1: 0000000000000000FFFF00000100007F:4A94 00000000000000000000000000000000:0000 0A 00000000:00000000 00:00000000 00000000 1000 0 12 1",
+	} {
+		require.NoError(t, os.WriteFile(filepath.Join(proc, "net", file), []byte("heading\n"+line+"\n"), 0o600))
+	}
 	require.Equal(t, socketTable{
 		{link: "socket:[11]", local: netip.MustParseAddrPort("127.0.0.1:9092"), remote: netip.MustParseAddrPort("127.0.0.2:50000")},
 		{link: "socket:[12]", local: netip.MustParseAddrPort("127.0.0.1:19092"), remote: netip.MustParseAddrPort("[::]:0"), listening: true},
-	}, parseSockets(socketLines))
-}
-
-func FuzzParseSockets(f *testing.F) {
-	f.Add(socketLines)
-	f.Fuzz(func(t *testing.T, text string) {
-		for _, socket := range parseSockets(text) {
-			require.True(t, socket.local.IsValid())
-		}
-	})
+	}, readSockets(proc))
 }

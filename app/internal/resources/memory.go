@@ -2,10 +2,9 @@ package resources
 
 import (
 	"math"
-	"os"
 	"path/filepath"
-	"strconv"
-	"strings"
+
+	"github.com/prometheus/procfs"
 
 	"github.com/iggykafka/gateway/internal/util/cgroup"
 )
@@ -44,15 +43,13 @@ func CgroupMemory() int64 {
 
 // MachineMemory returns the machine's memory in bytes, or 0 if it is unknown. root is the root of the file system.
 func MachineMemory(root string) int64 {
-	info, _ := os.ReadFile(filepath.Join(root, "proc/meminfo")) // #nosec G304 -- a fixed name, which only Linux has
-	for line := range strings.Lines(string(info)) {
-		fields := strings.Fields(line)
-		if len(fields) != 3 || fields[0] != "MemTotal:" {
-			continue
-		}
-		if kb, err := strconv.ParseInt(fields[1], 10, 50); err == nil && kb > 0 {
-			return kb << 10
-		}
+	proc, err := procfs.NewFS(filepath.Join(root, "proc"))
+	if err != nil {
+		return 0
 	}
-	return 0
+	info, err := proc.Meminfo()
+	if err != nil || info.MemTotalBytes == nil {
+		return 0
+	}
+	return int64(min(*info.MemTotalBytes, math.MaxInt64)) // #nosec G115 -- bounded
 }
