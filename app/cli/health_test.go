@@ -18,7 +18,6 @@ import (
 	"github.com/iggykafka/gateway/app/gatewaytest"
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/core/server"
-	"github.com/iggykafka/gateway/internal/health/problem"
 	"github.com/iggykafka/gateway/internal/test/porttest"
 	"github.com/iggykafka/gateway/plugin"
 )
@@ -115,24 +114,6 @@ func on[R kmsg.Response](change func(R)) func(kmsg.Response) {
 			change(r)
 		}
 	}
-}
-
-// Gateways of release 0.6 ignore the question for their problems, and mark damage in DescribeLogDirs.
-func TestHealthOfGatewayWithoutList(t *testing.T) {
-	t.Parallel()
-	addr := gatewaytest.Start(t, plugin.New("earlier", plugin.AroundAll(
-		func(ctx context.Context, _ handler.Call, req kmsg.Request, next plugin.Next[kmsg.Response]) (kmsg.Response, error) {
-			resp, err := next(ctx)
-			on(func(r *kmsg.DescribeClusterResponse) { r.UnknownTags = kmsg.Tags{} })(resp)
-			on(func(r *kmsg.DescribeLogDirsResponse) {
-				if problem.DamageMarked(&req.(*kmsg.DescribeLogDirsRequest).UnknownTags) {
-					problem.MarkDamage(&r.Dirs[0].Topics[0].Partitions[1].UnknownTags)
-				}
-			})(resp)
-			return resp, err
-		})))
-	openTransaction(t, addr)
-	requireHealth(t, "-b "+addr, "FAIL partitions orders/1: consumers wait before records that cannot be read")
 }
 
 func TestHealthIsUnknownWithoutPermissions(t *testing.T) {

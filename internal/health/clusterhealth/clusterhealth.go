@@ -93,7 +93,7 @@ func Check(ctx context.Context, client *kgo.Client, requestTimeout time.Duration
 	for again := false; ; again = true {
 		e := &examination{client: client, timeout: requestTimeout}
 		if err := e.run(ctx); err != nil {
-			_, _ = e.listProblems(ctx, e.seed()) // they may be why it fails
+			_ = e.listProblems(ctx, e.seed()) // they may be why it fails
 			r := Unreachable(err)
 			r.Findings = append(r.Findings, e.findings...)
 			return r

@@ -25,7 +25,7 @@ func (e *examination) checkGateways(ctx context.Context, m *kmsg.MetadataRespons
 		all.Go(func() {
 			address := net.JoinHostPort(b.Host, fmt.Sprint(b.Port))
 			var resp *kmsg.DescribeClusterResponse
-			listed, err := e.listProblems(ctx, e.gateway(b.NodeID))
+			err := e.listProblems(ctx, e.gateway(b.NodeID))
 			if err == nil || denied(err) { // listStored reports a missing permission
 				resp, err = (&kmsg.DescribeClusterRequest{EndpointType: 1, IncludeFencedBrokers: true}).RequestWith(ctx, e.gateway(b.NodeID))
 			}
@@ -36,7 +36,7 @@ func (e *examination) checkGateways(ctx context.Context, m *kmsg.MetadataRespons
 				e.add(gateways, Fail, gatewayName(b.NodeID), "does not respond at %s: %s", address, brief(err))
 				return
 			}
-			e.listStored(ctx, b.NodeID, listed)
+			e.listStored(ctx, b.NodeID)
 			e.mu.Lock()
 			defer e.mu.Unlock()
 			e.up[b.NodeID] = address
@@ -60,14 +60,9 @@ func (e *examination) checkGateways(ctx context.Context, m *kmsg.MetadataRespons
 func gatewayName(id int32) string { return fmt.Sprint("gateway ", id) }
 
 // listStored notes the topics that a gateway has. Metadata silently leaves out those that the user
-// may not describe, but DescribeLogDirs does not. It also shows the damage of a gateway that lists
-// no problems.
-func (e *examination) listStored(ctx context.Context, id int32, listsProblems bool) {
-	req := kmsg.NewPtrDescribeLogDirsRequest()
-	if !listsProblems {
-		problem.MarkDamage(&req.UnknownTags)
-	}
-	resp, err := req.RequestWith(ctx, e.gateway(id))
+// may not describe, but DescribeLogDirs does not.
+func (e *examination) listStored(ctx context.Context, id int32) {
+	resp, err := kmsg.NewPtrDescribeLogDirsRequest().RequestWith(ctx, e.gateway(id))
 	if err == nil {
 		err = kerr.ErrorForCode(resp.ErrorCode)
 	}
@@ -90,11 +85,6 @@ func (e *examination) listStored(ctx context.Context, id int32, listsProblems bo
 			e.mu.Lock()
 			e.stored[t.Topic] = true
 			e.mu.Unlock()
-			for _, p := range t.Partitions {
-				if problem.DamageMarked(&p.UnknownTags) {
-					e.add(partitions, Fail, partition{t.Topic, p.Partition, id}.String(), "consumers wait before records that cannot be read; see topics accept-loss")
-				}
-			}
 		}
 	}
 }

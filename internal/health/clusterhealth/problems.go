@@ -13,10 +13,10 @@ import (
 // of the storage is taken to explain its errors.
 const commitsPartition = topicname.ConsumerOffsets + "/0"
 
-// listProblems adds the problems that a gateway lists to the findings, and notes which subjects they explain. listed
-// is false for Kafka, which keeps no such list.
-func (e *examination) listProblems(ctx context.Context, gateway kmsg.Requestor) (listed bool, err error) {
-	problems, listed, err := problem.Ask(ctx, gateway)
+// listProblems adds the problems that a gateway lists to the findings, and notes which subjects they explain.
+// Kafka keeps no such list.
+func (e *examination) listProblems(ctx context.Context, gateway kmsg.Requestor) error {
+	problems, _, err := problem.Ask(ctx, gateway)
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	for _, p := range problems {
@@ -41,5 +41,5 @@ func (e *examination) listProblems(ctx context.Context, gateway kmsg.Requestor) 
 			e.findings = append(e.findings, f)
 		}
 	}
-	return listed, err
+	return err
 }

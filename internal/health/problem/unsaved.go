@@ -6,7 +6,8 @@ import (
 	"github.com/iggykafka/gateway/internal/protocol"
 )
 
-// unsavedTag is a private tagged field of a topic in a DescribeLogDirs response.
+// unsavedTag is a private tagged field of a topic in a DescribeLogDirs response. Do not use the tag 20000 in
+// this API: earlier gateways and commands take it to mean unreadable records.
 const unsavedTag = 20001
 
 // MarkUnsaved adds the field that says why a topic refuses acks=all.
