@@ -48,8 +48,6 @@ debian() {
 	put 755 "$root/usr/bin" "$1/kafka-gateway"
 	put 644 "$root/usr/lib/systemd/system" deploy/debian/*.service
 	put 755 "$root/usr/lib/kafka-gateway" deploy/debian/service
-	put 755 "$root/usr/lib/systemd/system-generators" deploy/debian/generator
-	mv "$root"/usr/lib/systemd/system-generators/{,kafka-gateway-}generator
 	put 640 "$root/etc/kafka-gateway" deploy/debian/config.yaml
 	# Minimal systems do not unpack /usr/share/doc, so the files that are run or copied are elsewhere.
 	mkdir -p "$root/usr/share/doc" "$root/usr/share/kafka-gateway"

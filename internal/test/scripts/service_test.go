@@ -5,29 +5,26 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
-
-	"github.com/iggykafka/gateway/internal/test/repository"
 )
 
 const serviceScript = "deploy/debian/service"
 
-func TestServiceReportsOnlyForABinaryThatCannot(t *testing.T) {
-	const start = "NOTIFY_SOCKET=socket " + serviceScript + " start ../bin/"
-	require.Contains(t, repository.Read(t, "app/internal/systemd/notify.go"), "\nfunc NewNotifier(", "the script searches for this name")
+func TestReloadSignalsOnlyAGatewayThatReports(t *testing.T) {
 	c := newCheckout(t, serviceScript)
-	c.fake("systemd-notify", `note notify "$@"`)
-	c.fake("old", `note old "$@"`)
-	c.fake("new", `note new "$@" # app/internal/systemd.NewNotifier`)
-	c.run(0, start+"old --flag; "+start+"new --flag; ! "+start+"missing")
-	require.Equal(t, []string{"notify --ready", "old --flag", "new --flag"}, c.calls())
+	c.fake("systemctl", `echo "$STATUS"`)
+	const reload = `trap 'echo got SIGHUP' HUP; MAINPID=$$ ` + serviceScript + " reload kafka-gateway; :"
+	require.Contains(t, c.run(0, "export STATUS=standby; "+reload), "got SIGHUP")
+	require.NotContains(t, c.run(0, "export STATUS=; "+reload), "got SIGHUP")
 }
 
-func TestFailedPollDoesNotFailTheStart(t *testing.T) {
+func TestCheckRunsTheCommandLineOfTheGateway(t *testing.T) {
 	if runtime.GOOS != "linux" {
 		t.Skip("the script needs Linux")
 	}
 	c := newCheckout(t, serviceScript)
-	c.fake("systemctl", `note poll; [ "$(wc -l <~/calls)" = 2 ] && echo standby`)
-	c.run(0, "MAINPID=$$ "+serviceScript+" await-ready kafka-gateway")
-	require.Len(t, c.calls(), 2)
+	c.fake("gateway", `case $* in "serve --help") echo --check ;; *) note "$@"; exit 3 ;; esac`)
+	// In /proc, this shell has the name of the fake.
+	const check = "MAINPID=$$ " + serviceScript + " check; exit $?"
+	c.run(3, `bash -c 'exec -a gateway bash -c "$0"' '`+check+"'")
+	require.Equal(t, []string{"-c " + check + " --check"}, c.calls())
 }
