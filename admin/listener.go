@@ -18,6 +18,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/iggykafka/gateway/admin/internal/exposure"
+	"github.com/iggykafka/gateway/internal/plugins/wiring"
 	"github.com/iggykafka/gateway/internal/program/httpserver"
 	"github.com/iggykafka/gateway/internal/util/network"
 	"github.com/iggykafka/gateway/internal/util/oserr"
@@ -73,8 +74,9 @@ func (l *Listener) Mount(routes []Route) error {
 	for i, r := range routes {
 		switch {
 		case i > 0 && r.Pattern == routes[i-1].Pattern:
-			errs = append(errs, fmt.Errorf("two routes of the admin listener have the pattern %q: %s and %s",
-				r.Pattern, nameOf(routes[i-1].Handler), nameOf(r.Handler)))
+			err := fmt.Errorf("two routes of the admin listener have the pattern %q: %s and %s",
+				r.Pattern, nameOf(routes[i-1].Handler), nameOf(r.Handler))
+			errs = append(errs, wiring.Clash(err, wiring.Group{Name: "gateway.admin", What: "added routes"}))
 		case r.Handler == nil:
 			errs = append(errs, fmt.Errorf("the route %q of the admin listener has no handler", r.Pattern))
 		default:

@@ -7,7 +7,6 @@ import (
 	"slices"
 	"strings"
 
-	"go.uber.org/fx"
 	"go.uber.org/zap"
 
 	"github.com/iggykafka/gateway/core/backend/chosen"
@@ -23,16 +22,12 @@ import (
 const devOrigin = "default with --dev"
 
 // applyDevDefaults changes the defaults if the key dev is set. Modules can add defaults of their own.
-func (l *loaded) applyDevDefaults(modules []fx.Option) error {
+func (l *loaded) applyDevDefaults() error {
 	if !l.Dev {
 		return nil
 	}
-	defaults := l.devDefaults()
-	if len(modules) > 0 { // otherwise every gateway in a test would build a second graph in vain
-		_ = inspect(modules, func(in devmode.Defaults) { defaults = append(defaults, in.All...) }) // startup reports the error
-	}
 	keys := l.keyTree().Keys()
-	for _, d := range defaults {
+	for _, d := range slices.Concat(l.devDefaults(), l.offer.devDefaults) {
 		i := slices.IndexFunc(keys, func(k config.Key) bool { return k.Name == d.Key })
 		if i < 0 {
 			return fmt.Errorf("dev: a module has a default for the unknown key %s", d.Key)

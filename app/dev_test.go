@@ -62,7 +62,7 @@ func TestDevInAGoProgram(t *testing.T) {
 	c := DefaultConfig()
 	c.Dev, c.Storage.Dir = true, t.TempDir()
 	c.Server.Listeners = map[string]server.ListenerConfig{"all": {Listen: ":9094"}}
-	l, err := fromGo(c, nil)
+	l, err := fromGo(c, offer{})
 	require.NoError(t, err)
 	require.Equal(t, []string{"embedded", "durable", "from:connection"}, []string{l.Storage.Backend, l.Groups.Coordinator, l.Server.Listeners["all"].Advertise})
 	require.Empty(t, c.Server.Listeners["all"].Advertise)

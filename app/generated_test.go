@@ -120,9 +120,9 @@ func TestEveryKeySaysItsDefault(t *testing.T) {
 }
 
 func withStandardPlugins(t *testing.T) *loaded {
-	sections, err := pluginSections([]fx.Option{gateway.Plugins()})
+	l, err := program{modules: []fx.Option{gateway.Plugins()}}.defaults()
 	require.NoError(t, err)
-	return &loaded{Config: DefaultConfig(), plugins: sections}
+	return &l
 }
 
 func defaults() *loaded { return &loaded{Config: DefaultConfig()} }

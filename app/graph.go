@@ -29,7 +29,7 @@ import (
 // It lowers max_connections and storage.open_files to fit the limit on open files. With c.Dev, it
 // changes keys that have their default value.
 func Options(c Config, log *zap.Logger) fx.Option {
-	l, err := fromGo(c, nil)
+	l, err := fromGo(c, offer{})
 	if err != nil {
 		return fx.Error(err)
 	}
@@ -82,10 +82,19 @@ func (l loaded) options(log *zap.Logger) fx.Option {
 			fx.Annotate(func() bool { return c.Iggy.Standby }, fx.ResultTags(`name:"gateway.standby"`)),
 		),
 		l.watchExpiries(),
+		// l.secrets is set if the secrets shared between gateways must outlive this fx application.
+		c.switchedByKeys(cmp.Or(l.secrets, new(active.Secrets))),
+	)
+}
+
+// switchedByKeys returns the parts that configuration keys add to any list of modules: injected faults, following a
+// source as a replica, joining other gateways, and creating topics at startup. The keys decide which constructors the
+// graph has, so plugins.go cannot list these parts.
+func (c Config) switchedByKeys(secrets *active.Secrets) fx.Option {
+	return fx.Options(
 		faultplugin.Options(c.Faults), // before the modules, so that it is the outermost plugin
 		replica.Options(c.Replica.settings(), c.ScaleOut.Enabled),
-		// l.secrets is set if the secrets shared between gateways must outlive this fx application.
-		active.Options(c.ScaleOut, cmp.Or(l.secrets, new(active.Secrets))),
+		active.Options(c.ScaleOut, secrets),
 		startuptopics.Options(c.StartupTopics, c.Replica.enabled()),
 	)
 }

@@ -2,13 +2,18 @@ package app
 
 import (
 	"bytes"
+	"context"
 	"errors"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 	"go.uber.org/fx"
 
+	"go.uber.org/fx/fxevent"
+
 	"github.com/iggykafka/gateway"
+	"github.com/iggykafka/gateway/core/pluginconfig"
 	"github.com/iggykafka/gateway/core/security"
 	"github.com/iggykafka/gateway/core/server"
 	"github.com/iggykafka/gateway/security/authorizer"
@@ -93,4 +98,33 @@ func TestOriginOfLateFaults(t *testing.T) {
 	l := loaded{origin: map[string]string{"iggy.password": "env X"}}
 	require.EqualError(t, l.cause(errors.New("iggy.username, iggy.password: no\nno key: no\nlog.level: no")),
 		"iggy.username, iggy.password: no (env X)\nno key: no\nlog.level: no")
+}
+
+// A start surveys the modules once, and then builds the gateway. Only the flag of a plugin costs another graph.
+func TestNumberOfGraphs(t *testing.T) {
+	t.Parallel()
+	const serve = "--storage.backend=memory --admin.listen= --listen=127.0.0.1:0 "
+	for args, want := range map[string]int{
+		"version":       0,
+		"topics --help": 0,
+		"config":        1,
+		"help keys":     1,
+		serve:           2,
+		serve + "--dev": 2,
+		serve + "--groups.coordinator=durable --registry.listen=127.0.0.1:0": 2,
+		serve + "--plugins.registry.strict":                                  3,
+	} {
+		graphs := 0
+		count := fx.WithLogger(func() fxevent.Logger {
+			graphs++
+			return fxevent.NopLogger
+		})
+		modules := []fx.Option{gateway.Plugins(), pluginconfig.Section("registry", registrySettings{}), count}
+		ctx, cancel := context.WithCancel(t.Context())
+		var errs bytes.Buffer
+		exit := program{args: strings.Fields(args), out: cancelOnWrite(cancel), err: &errs, modules: modules}.run(ctx)
+		cancel()
+		require.Equal(t, exitOK, exit, &errs)
+		require.Equal(t, want, graphs, args)
+	}
 }

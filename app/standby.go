@@ -9,9 +9,14 @@ import (
 
 	"go.uber.org/zap"
 
+	"go.uber.org/fx"
+
+	"github.com/iggykafka/gateway/admin"
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/backend/iggy"
+	"github.com/iggykafka/gateway/internal/scaleout/active"
 	"github.com/iggykafka/gateway/internal/scaleout/peer"
+	"github.com/iggykafka/gateway/internal/schemas/registry"
 	"github.com/iggykafka/gateway/internal/util/tasks"
 )
 
@@ -32,10 +37,40 @@ var errLeaseLost = errors.New("the lease is lost")
 // rejected this gateway's secret. Gateways authenticate each other with a shared secret.
 var errWrongSecret = errors.New("scale_out.secret_file: the controller has another secret; give every gateway a copy of the same file, or name the controller's in scale_out.second_secret_file")
 
+// needsLease reports whether the gateway shares its Iggy streams with others.
+func (c Config) needsLease() bool { return c.Iggy.Standby || c.ScaleOut.Enabled }
+
+// term is the gateway of one term.
+type term struct {
+	*graph
+	iggy *iggy.Store // nil with another backend
+}
+
+func (p program) buildTerm(l loaded, log *zap.Logger) (term, error) {
+	var store *iggy.Store
+	g, err := p.buildGraph(l, log, fx.Populate(fx.Annotate(&store, fx.ParamTags(`optional:"true"`))))
+	return term{g, store}, err
+}
+
 // serveWithStandbys runs one term after another, until the program has to exit. Each term has a new
 // graph, which is the gateway's fx application, so a gateway that loses its lease keeps no
-// connection and no cached state. g is the graph of the first term, and l is the configuration.
-func (p program) serveWithStandbys(ctx context.Context, l loaded, log *zap.Logger, g *graph) error {
+// connection and no cached state.
+func (p program) serveWithStandbys(ctx context.Context, l loaded, log *zap.Logger) error {
+	// These outlive a term: the secrets with which gateways authenticate each other, the settings that
+	// must be equal on all gateways, and the listeners of the admin pages and the schema registry.
+	l.secrets, l.shared = new(active.Secrets), new(iggy.SharedSettings)
+	pages, schemas := new(admin.Endpoint), new(registry.Endpoint)
+	defer func() { _ = pages.Close(context.WithoutCancel(ctx)) }() // nothing is lost if that fails
+	defer func() { _ = schemas.Close(context.WithoutCancel(ctx)) }()
+	p.modules = []fx.Option{fx.Options(p.modules...), fx.Supply(pages, schemas)}
+
+	g, err := p.buildTerm(l, log)
+	if err != nil {
+		return err
+	}
+	if g.iggy == nil { // other backends have no lease
+		return p.serveOnce(ctx, l, log, g.graph)
+	}
 	if l.Groups.Coordinator == "memory" {
 		log.Warn("consumer groups have to rejoin after every takeover; set groups.coordinator to durable to keep them")
 	}
@@ -53,7 +88,7 @@ func (p program) serveWithStandbys(ctx context.Context, l loaded, log *zap.Logge
 		log.Warn("the gateway returns as a standby", zap.Error(err))
 		p.service.Starting()
 		earlier := g.iggy
-		if g, err = p.buildGraph(l, log); err != nil {
+		if g, err = p.buildTerm(l, log); err != nil {
 			return err
 		}
 		// The earlier store is closed, so the new one need not wait for its leases to expire.
@@ -64,7 +99,7 @@ func (p program) serveWithStandbys(ctx context.Context, l loaded, log *zap.Logge
 // serveTerm waits for the lease, and then serves until the lease is lost or the program has to
 // exit. again reports whether another term should follow. When serveTerm returns, g is no longer
 // running.
-func (p program) serveTerm(ctx context.Context, l loaded, log *zap.Logger, g *graph) (again bool, err error) {
+func (p program) serveTerm(ctx context.Context, l loaded, log *zap.Logger, g term) (again bool, err error) {
 	stopping, err := p.standBy(ctx, log, g)
 	switch {
 	case stopping && err == nil: // asked to exit, but the start had already succeeded
@@ -81,7 +116,7 @@ func (p program) serveTerm(ctx context.Context, l loaded, log *zap.Logger, g *gr
 		return false, l.cause(err)
 	}
 	if !g.iggy.LeaseLost() { // a slow start can outlast the lease
-		if err = p.serveClients(ctx, l, log, g); err == nil || !g.iggy.LeaseLost() {
+		if err = p.serveClients(ctx, l, log, g.graph); err == nil || !g.iggy.LeaseLost() {
 			return false, errors.Join(err, p.stop(g.app, l.shutdownTimeout()))
 		}
 	}
@@ -95,7 +130,7 @@ func (p program) serveTerm(ctx context.Context, l loaded, log *zap.Logger, g *gr
 // standBy starts the fx application, which blocks until the gateway holds the lease. stopping is
 // true if a signal arrived or ctx ended first. The gateway then withdraws its claim to the lease,
 // but the start may have succeeded nevertheless, in which case err is nil.
-func (p program) standBy(ctx context.Context, log *zap.Logger, g *graph) (stopping bool, err error) {
+func (p program) standBy(ctx context.Context, log *zap.Logger, g term) (stopping bool, err error) {
 	if p.service.Enabled() {
 		defer p.reportStandby(g.iggy)()
 	}

@@ -15,6 +15,7 @@ import (
 	"github.com/iggykafka/gateway/coordinator"
 	"github.com/iggykafka/gateway/internal/plugins/chain"
 	"github.com/iggykafka/gateway/internal/plugins/choice"
+	"github.com/iggykafka/gateway/internal/plugins/wiring"
 )
 
 // Candidate is a coordinator that groups.coordinator may name.
@@ -45,6 +46,7 @@ type params struct {
 // key selects a candidate by the value of groups.coordinator.
 var key = choice.Key[Candidate]{
 	Name: "groups.coordinator", Kind: "coordinators", NameOf: func(c Candidate) string { return c.Name },
+	Group: wiring.Group{Name: "gateway.coordinators", What: "coordinators", AllModules: true},
 }
 
 // listChoices provides the candidates' names as the valid values of groups.coordinator. key.Tell

@@ -19,6 +19,7 @@ import (
 
 	"github.com/iggykafka/gateway/core/security"
 	"github.com/iggykafka/gateway/internal/plugins/choice"
+	"github.com/iggykafka/gateway/internal/plugins/wiring"
 )
 
 // Candidate is an authorizer that authorization.authorizer can select.
@@ -33,6 +34,7 @@ type Candidate struct {
 // the key accepts besides the candidates' names.
 var key = choice.Key[Candidate]{
 	Name: "authorization.authorizer", Kind: "authorizers", NameOf: func(c Candidate) string { return c.Name }, Words: []string{None},
+	Group: wiring.Group{Name: "gateway.authorizers", What: "added authorizers"},
 }
 
 // withSuperUsers allows super users everything, and asks the authorizer about

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/iggykafka/gateway/internal/plugins/choice"
+	"github.com/iggykafka/gateway/internal/plugins/wiring"
 )
 
 // Candidate is a password source, a way to verify passwords, that sasl.plain.passwords can select.
@@ -21,6 +22,7 @@ type Candidate struct {
 // accepts [Auto], which Choose resolves to a name.
 var key = choice.Key[Candidate]{
 	Name: "sasl.plain.passwords", Kind: "candidates", NameOf: func(c Candidate) string { return c.Name }, Words: []string{Auto},
+	Group: wiring.Group{Name: "gateway.passwords", What: "added password checks"},
 }
 
 // Choose returns the PLAIN mechanism with the named password source. The name

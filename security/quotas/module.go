@@ -10,6 +10,7 @@ import (
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/security"
 	"github.com/iggykafka/gateway/internal/plugins/choice"
+	"github.com/iggykafka/gateway/internal/plugins/wiring"
 )
 
 // Candidate is a quota manager that the setting quotas.keeper (Config.Keeper)
@@ -89,6 +90,7 @@ func orDefault(c Config) Config {
 // that the key accepts besides the candidates' names.
 var managers = choice.Key[Candidate]{
 	Name: "quotas.keeper", Kind: "keepers", NameOf: func(c Candidate) string { return c.Name }, Words: []string{None},
+	Group: wiring.Group{Name: "gateway.quotas", What: "added quota managers"},
 }
 
 // validValues lists the values that quotas.keeper accepts. managers.Tell packages them for the

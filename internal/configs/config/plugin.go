@@ -33,15 +33,6 @@ func NewPlugins(sections []Plugin) (Plugins, error) {
 	return sorted, nil
 }
 
-// Copy returns sections that can be loaded without changing p.
-func (p Plugins) Copy() Plugins {
-	p = slices.Clone(p)
-	for i := range p {
-		p[i].value = clone(p[i].value)
-	}
-	return p
-}
-
 // validName matches the names that can be part of an environment variable, in which two
 // underscores stand for a dot.
 var validName = regexp.MustCompile(`^[a-z][a-z0-9]*(_[a-z0-9]+)*$`)

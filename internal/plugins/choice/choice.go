@@ -7,6 +7,8 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+
+	"github.com/iggykafka/gateway/internal/plugins/wiring"
 )
 
 // Key is a key of the configuration whose value names one of the candidates in a list.
@@ -14,6 +16,7 @@ type Key[C any] struct {
 	Name   string // "groups.coordinator"
 	Kind   string // what candidates are, in the plural: "coordinators"
 	NameOf func(C) string
+	Group  wiring.Group // the fx value group that holds the candidates
 	// Words are further valid values, which select no candidate.
 	Words []string
 }
@@ -26,7 +29,7 @@ func (k Key[C]) Of(name string, candidates []C) (found C, ok bool, err error) {
 	for _, c := range candidates {
 		own := k.NameOf(c)
 		if slices.Contains(names, own) {
-			return found, false, fmt.Errorf("%s: two %s have the name %q", k.Name, k.Kind, own)
+			return found, false, wiring.Clash(fmt.Errorf("%s: two %s have the name %q", k.Name, k.Kind, own), k.Group)
 		}
 		names = append(names, own)
 		if own == name {

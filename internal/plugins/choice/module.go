@@ -26,6 +26,17 @@ type In struct {
 	Words []Words `group:"gateway.words"`
 }
 
+// ByKey returns the valid values of each key. The map is never nil.
+func (in In) ByKey() map[string][]string {
+	names := map[string][]string{}
+	for _, w := range in.Words {
+		for _, key := range w.Keys {
+			names[key] = w.Names
+		}
+	}
+	return names
+}
+
 // Tell returns the Out which declares that names are the valid values of keys.
 func Tell(names []string, keys ...string) Out {
 	return Out{Words: Words{Keys: keys, Names: slices.Sorted(slices.Values(names))}}

@@ -93,43 +93,28 @@ func (g *graph) explain(err error) error {
 		}
 		return fmt.Errorf("%s: %w", g.failed.owner(), root)
 	}
-	for _, c := range clashes {
-		if !strings.Contains(root.Error(), c.text) {
-			continue
-		}
-		owners := g.owners(func(f function) bool {
-			return (c.allModules || strings.HasPrefix(f.module, pluginPrefix)) &&
-				slices.ContainsFunc(f.outputs, func(t string) bool { return strings.Contains(t, `"gateway.`+c.group+`"`) })
-		})
-		if len(owners) > 0 {
-			root = fmt.Errorf("%w\n  %s come from %s%s", root, c.what, strings.Join(owners, " and "), c.advice)
+	if c, ok := errors.AsType[clash](root); ok {
+		for _, group := range c.groups {
+			root = g.withContributors(root, group)
 		}
 	}
 	return root
 }
 
-// clashes lists the errors about conflicting values in an fx group, such as two backends with one name. Such an error
-// cannot say who has provided the values. So explain recognizes it by its text, and adds the plugins that contribute
-// to the group.
-var clashes = []struct {
-	text, group, what, advice string
-	// allModules lists other modules besides plugins. It suits groups with few standard values.
-	allModules bool
-}{
-	{
-		text: "more than one replacement", group: "replacements", what: "replacements", allModules: true,
-		advice: "; to wrap one API more than once, use plugin.Around",
-	},
-	{text: "two backends have the name", group: "backends", what: "backends", allModules: true},
-	{text: "two coordinators have the name", group: "coordinators", what: "coordinators", allModules: true},
-	{text: "replaces nothing", group: "replacements", what: "replacements"},
-	{text: "invalid set of handlers", group: "handlers", what: "added handlers"},
-	{text: "two routes of the admin listener", group: "admin", what: "added routes"},
-	{text: "two authorizers have the name", group: "authorizers", what: "added authorizers"},
-	{text: "two mechanisms have the name", group: "mechanisms", what: "added mechanisms"},
-	{text: "two candidates have the name", group: "passwords", what: "added password checks"},
-	{text: "two protocols have the name", group: "protocols", what: "added protocols"},
-	{text: "two keepers have the name", group: "quotas", what: "added quota managers"},
+// withContributors adds a line to err that names who contributes to a group, if anybody does.
+func (g *graph) withContributors(err error, group Group) error {
+	inGroup := func(output string) bool { return strings.Contains(output, `"`+group.Name+`"`) }
+	owners := g.owners(func(f function) bool {
+		return (group.AllModules || strings.HasPrefix(f.module, pluginPrefix)) && slices.ContainsFunc(f.outputs, inGroup)
+	})
+	if len(owners) == 0 {
+		return err
+	}
+	line := group.What + " come from " + strings.Join(owners, " and ")
+	if group.Advice != "" {
+		line += "; " + group.Advice
+	}
+	return fmt.Errorf("%w\n  %s", err, line)
 }
 
 // describe puts an error of the graph itself into one line, with advice for the common mistakes. root is the root

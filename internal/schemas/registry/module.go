@@ -52,6 +52,7 @@ var Module = fx.Module("registry",
 		},
 		func(l *Listener) registryaddress.Source { return l.URL },
 	),
+	fx.Supply(Listed(true)),
 	fx.Invoke(attach),
 )
 
@@ -60,6 +61,9 @@ const (
 	// refreshInterval is how often the topic is read without a request.
 	refreshInterval = 10 * time.Second
 )
+
+// Listed is true in a program that has [Module]. Unlike *Listener, it needs no configuration.
+type Listed bool
 
 // Idle keeps the registry from listening and from writing, while a command has opened the store.
 type Idle bool

@@ -17,13 +17,18 @@ import (
 	"github.com/iggykafka/gateway/app"
 	"github.com/iggykafka/gateway/app/gatewaytest"
 	"github.com/iggykafka/gateway/coordinator"
+	coordinators "github.com/iggykafka/gateway/coordinator/chosen"
 	"github.com/iggykafka/gateway/coordinator/memory"
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/backend/chosen"
 	"github.com/iggykafka/gateway/core/handler"
+	"github.com/iggykafka/gateway/core/sasl"
+	"github.com/iggykafka/gateway/core/server"
 	"github.com/iggykafka/gateway/handlers/describegroups"
 	"github.com/iggykafka/gateway/plugin"
 	"github.com/iggykafka/gateway/security/authorizer"
+	"github.com/iggykafka/gateway/security/plain"
+	"github.com/iggykafka/gateway/security/quotas"
 )
 
 // fatalRecorder is a test that hands over its fatal message.
@@ -49,6 +54,10 @@ func startupError(t *testing.T, modules ...fx.Option) string {
 }
 
 type shared struct{}
+
+type secondPlain struct{ sasl.Mechanism }
+
+func (secondPlain) Name() string { return "PLAIN" }
 
 func TestWiringErrorsNameThePlugins(t *testing.T) {
 	t.Parallel()
@@ -125,6 +134,30 @@ func TestWiringErrorsNameThePlugins(t *testing.T) {
 		{
 			modules{plugin.New("a", authorize), plugin.New("b", authorize)},
 			`authorization.authorizer: two authorizers have the name "own"\n  added authorizers come from plugin "a" and plugin "b"`,
+		},
+		{
+			modules{plugin.New("a", func() coordinators.Out { return coordinators.Out{Candidate: coordinators.Candidate{Name: "memory"}} })},
+			`groups.coordinator: two coordinators have the name "memory"\n  coordinators come from .*plugin "a".*`,
+		},
+		{
+			modules{plugin.New("a", func() quotas.Out { return quotas.Out{Candidate: quotas.Candidate{Name: "stored"}} })},
+			`quotas.keeper: two keepers have the name "stored"\n  added quota managers come from plugin "a"`,
+		},
+		{
+			modules{plugin.New("a", func() plain.Out { return plain.Out{Candidate: plain.Candidate{Name: "auto"}} })},
+			`sasl.plain.passwords: two candidates have the name "auto"\n  added password checks come from plugin "a"`,
+		},
+		{
+			modules{plugin.New("a", func() sasl.Out { return sasl.Out{Mechanism: secondPlain{}} })},
+			`sasl.mechanisms: two mechanisms have the name "PLAIN"\n  added mechanisms come from plugin "a"`,
+		},
+		{
+			modules{plugin.New("a", func() server.ProtocolOut { return server.ProtocolOut{Protocol: server.Protocol{Name: "SSL"}} })},
+			`protocol: two protocols have the name SSL\n  added protocols come from plugin "a"`,
+		},
+		{
+			modules{fx.Invoke(func() error { return errors.New("two backends have the name of a fish") })},
+			`two backends have the name of a fish`,
 		},
 		{modules{decorate, decorate}, `backend.Backend is decorated by both \S+func2\(\) and \S+func2\(\); fx.Decorate does not stack, .*`},
 		{
