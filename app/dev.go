@@ -13,6 +13,7 @@ import (
 	"github.com/iggykafka/gateway/core/server"
 	"github.com/iggykafka/gateway/internal/configs/config"
 	"github.com/iggykafka/gateway/internal/program/devmode"
+	"github.com/iggykafka/gateway/internal/util/network"
 )
 
 // This file implements the key "dev". It changes only keys that the user has not set, which are
@@ -61,7 +62,7 @@ func (l loaded) devDefaults() []devmode.Default {
 		defaults = append(defaults, devmode.Default{Key: "storage.backend", Value: string(chosen.Memory)})
 	}
 	for _, listener := range l.Server.All() {
-		if host, _, err := net.SplitHostPort(listener.Listen); err == nil && isWildcard(host) && !l.ScaleOut.Enabled {
+		if host, _, err := net.SplitHostPort(listener.Listen); err == nil && network.Wildcard(host) && !l.ScaleOut.Enabled {
 			defaults = append(defaults, devmode.Default{Key: listener.Section + "advertise", Value: server.AdvertiseFromConnection})
 		}
 	}
@@ -76,7 +77,7 @@ func (c Config) devListen(address string) string {
 	if err != nil {
 		return address
 	}
-	if console, _, err := net.SplitHostPort(c.Admin.Listen); err == nil && isWildcard(console) && c.servesAnyone() {
+	if console, _, err := net.SplitHostPort(c.Admin.Listen); err == nil && network.Wildcard(console) && c.servesAnyone() {
 		host = console
 	}
 	if c.wantsFreePorts() {

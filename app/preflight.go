@@ -2,7 +2,6 @@ package app
 
 import (
 	"cmp"
-	"crypto/x509"
 	"errors"
 	"fmt"
 
@@ -41,12 +40,8 @@ func (p program) preflight(l loaded) error {
 
 // checkIggyCA checks iggy.tls.ca_file, which the Iggy store itself reads only when it connects.
 func checkIggyCA(file string) error {
-	content, err := smallfile.Read(file, 1<<20)
-	if err != nil {
+	if _, err := smallfile.ReadCertPool(file); err != nil {
 		return fmt.Errorf("iggy.tls.ca_file: %s %w", file, err)
-	}
-	if !x509.NewCertPool().AppendCertsFromPEM(smallfile.PEM(content)) {
-		return fmt.Errorf("iggy.tls.ca_file: %s holds no certificate in PEM", file)
 	}
 	return nil
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/iggykafka/gateway/internal/configs/config"
 	"github.com/iggykafka/gateway/internal/program/pod"
 	"github.com/iggykafka/gateway/internal/standby/relay"
+	"github.com/iggykafka/gateway/internal/util/network"
 )
 
 // withRouting returns the program with two additions for gateways whose clients share one address. In a pod, a
@@ -71,7 +72,7 @@ func relayConfig(c Config, podIP string) relay.Config {
 	registryHost, _, _ := net.SplitHostPort(c.Registry.Listen) // loading has validated it
 	config.Host = cmp.Or(podIP, registryHost)
 	config.Listen = net.JoinHostPort(config.Host, strconv.Itoa(port))
-	if config.Host == "" || net.ParseIP(config.Host).IsUnspecified() {
+	if network.Wildcard(config.Host) {
 		config.Host, _ = os.Hostname() // without one, standbys report that they cannot connect
 	}
 	return config

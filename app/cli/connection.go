@@ -300,8 +300,8 @@ func certPool(content []byte) (*x509.CertPool, error) {
 		}
 		return p, err
 	}
-	p := x509.NewCertPool()
-	if !p.AppendCertsFromPEM(smallfile.PEM(content)) {
+	p, err := smallfile.CertPool(content)
+	if err != nil {
 		return nil, errors.New(notPEM(content))
 	}
 	return p, nil

@@ -176,9 +176,9 @@ func readSecretFile(flag, name string) (secret, hint string, err error) {
 }
 
 func parseSecret(flag, name string, content []byte) (secret, hint string, err error) {
-	secret, rest, _ := strings.Cut(strings.ReplaceAll(string(content), "\r", "\n"), "\n")
-	if secret == "" || strings.TrimSpace(rest) != "" {
-		return "", "", fmt.Errorf("%s: %s must contain exactly one line", flag, name)
+	secret, err = smallfile.Line(content)
+	if err != nil {
+		return "", "", fmt.Errorf("%s: %s %w", flag, name, err)
 	}
 	if found := smallfile.TrailingBlanks(content); found != "" {
 		hint = fmt.Sprintf("%s %s has %s; remove them", flag, name, found)

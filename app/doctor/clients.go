@@ -285,7 +285,7 @@ func localAddress(listen string) string {
 	if err != nil {
 		return listen
 	}
-	if ip, err := netip.ParseAddr(host); host == "" || err == nil && ip.IsUnspecified() {
+	if network.Wildcard(host) {
 		host = "127.0.0.1"
 	}
 	return net.JoinHostPort(host, port)

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/iggykafka/gateway/internal/util/network"
 	"github.com/iggykafka/gateway/internal/util/parse"
 	"github.com/iggykafka/gateway/internal/util/proxyheader"
 )
@@ -199,7 +200,7 @@ func parseAdvertise(s string) (host string, port int, err error) {
 	} else if len(s) > 2 && s[0] == '[' && s[len(s)-1] == ']' {
 		host = s[1 : len(s)-1]
 	}
-	if wildcard(host) {
+	if network.Wildcard(host) {
 		return "", 0, fmt.Errorf("%q is not an address that clients can connect to", s)
 	}
 	address, _, _ := strings.Cut(host, "%") // without the zone of an IPv6 address
@@ -208,10 +209,4 @@ func parseAdvertise(s string) (host string, port int, err error) {
 		return "", 0, fmt.Errorf("%q is not a host or host:port", s)
 	}
 	return host, port, nil
-}
-
-// wildcard reports whether host means all local addresses.
-func wildcard(host string) bool {
-	ip := net.ParseIP(host)
-	return host == "" || ip != nil && ip.IsUnspecified()
 }

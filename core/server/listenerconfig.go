@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strconv"
 
+	"github.com/iggykafka/gateway/internal/util/network"
 	"github.com/iggykafka/gateway/internal/util/proxyheader"
 )
 
@@ -125,7 +126,7 @@ func (l NamedListener) check(fault func(format string, args ...any)) {
 		fault("%slisten: %w", l.Section, err)
 	}
 	if l.Advertise == "" {
-		if err == nil && wildcard(host) {
+		if err == nil && network.Wildcard(host) {
 			fault("%slisten: wildcard address %q cannot be advertised to clients; set %sadvertise to the host:port they connect to",
 				l.Section, l.Listen, l.Section)
 		}
@@ -157,5 +158,5 @@ func AddressesConflict(a, b string) bool {
 	}
 	numberA, _ := strconv.Atoi(portA)
 	numberB, _ := strconv.Atoi(portB)
-	return numberA != 0 && numberA == numberB && (hostA == hostB || wildcard(hostA) || wildcard(hostB))
+	return numberA != 0 && numberA == numberB && (hostA == hostB || network.Wildcard(hostA) || network.Wildcard(hostB))
 }

@@ -2,7 +2,6 @@ package schemas
 
 import (
 	"crypto/tls"
-	"crypto/x509"
 	"errors"
 	"fmt"
 	"net/http"
@@ -70,11 +69,9 @@ func (s Settings) urls() (urls []*url.URL, err error) {
 	return urls, nil
 }
 
-const maxFileBytes = 1 << 20
-
 // readFile also accepts a pipe.
 func readFile(setting, name string) ([]byte, error) {
-	content, err := smallfile.ReadStream(name, maxFileBytes)
+	content, err := smallfile.ReadStream(name, smallfile.MaxSize)
 	if err != nil {
 		return nil, &SettingError{setting, fmt.Errorf("%s %w", name, err)}
 	}
@@ -91,8 +88,8 @@ func (s Settings) tls() (*tls.Config, error) {
 		if err != nil {
 			return nil, err
 		}
-		if c.RootCAs = x509.NewCertPool(); !c.RootCAs.AppendCertsFromPEM(smallfile.PEM(pem)) {
-			return nil, invalid("ca", s.CA+" contains no PEM certificate")
+		if c.RootCAs, err = smallfile.CertPool(pem); err != nil {
+			return nil, invalid("ca", s.CA+" "+err.Error())
 		}
 	}
 	if s.Certificate == "" {
@@ -154,22 +151,17 @@ func secretFile(setting, name string) (func() string, error) {
 	if err != nil {
 		return nil, err
 	}
-	first, ok := onlyLine(content)
-	if !ok {
-		return nil, invalid(setting, name+" must contain exactly one line")
+	first, err := smallfile.Line(content)
+	if err != nil {
+		return nil, invalid(setting, name+" "+err.Error())
 	}
 	var last atomic.Pointer[string]
 	last.Store(&first)
 	return func() string {
-		content, _ := smallfile.Read(name, maxFileBytes)
-		if secret, ok := onlyLine(smallfile.Text(content)); ok {
+		text, _ := smallfile.ReadText(name, smallfile.MaxSize)
+		if secret, err := smallfile.Line(text); err == nil {
 			last.Store(&secret)
 		}
 		return *last.Load()
 	}, nil
-}
-
-func onlyLine(content []byte) (string, bool) {
-	line, rest, _ := strings.Cut(string(smallfile.WithLF(content)), "\n")
-	return line, line != "" && strings.TrimSpace(rest) == ""
 }

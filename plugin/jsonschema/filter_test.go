@@ -124,7 +124,7 @@ func TestInvalidSchemas(t *testing.T) {
 		"{\"const\": \"\xe9\"}":        "s.json is not UTF-8 text",
 		`{"minimum": "1"}`:             "s.json is not a valid JSON Schema: at '/minimum': got string, want number",
 		`{"$ref": "missing.json"}`:     "missing.json: no such file",
-		`{"$ref": "."}`:                "is not a regular file",
+		`{"$ref": "."}`:                "is a directory, not a file",
 		strings.Repeat(" ", 1<<20+1):   "s.json is larger than 1048576 bytes",
 		`{"$ref": "urn:example:a"}`:    "refers to urn:example:a, but only local files are loaded",
 		`{"$schema": "urn:example:b"}`: "refers to urn:example:b, but only local files are loaded",

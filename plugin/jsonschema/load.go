@@ -5,20 +5,16 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"math"
 	"net/url"
-	"os"
 	"path/filepath"
 	"strings"
 	"unicode/utf8"
 
 	"github.com/santhosh-tekuri/jsonschema/v6"
-	"golang.org/x/text/encoding"
-	"golang.org/x/text/encoding/unicode"
-	"golang.org/x/text/transform"
 
 	"github.com/iggykafka/gateway/internal/schemas/jsondoc"
+	"github.com/iggykafka/gateway/internal/util/smallfile"
 )
 
 // Limits on one schema, including the files that it refers to.
@@ -81,27 +77,11 @@ func (l *loader) Load(location string) (any, error) {
 
 // readText returns a file as UTF-8. A byte order mark selects UTF-8 or UTF-16.
 func readText(file string) ([]byte, error) {
-	info, err := os.Stat(file) // before Open, which would block on a named pipe
+	text, err := smallfile.ReadText(file, maxFileBytes)
 	if err != nil {
-		return nil, err
+		return nil, fmt.Errorf("%s %w", file, err)
 	}
-	if !info.Mode().IsRegular() {
-		return nil, fmt.Errorf("%s is not a regular file", file)
-	}
-	f, err := os.Open(file)
-	if err != nil {
-		return nil, err
-	}
-	defer f.Close()
-	raw, err := io.ReadAll(io.LimitReader(f, maxFileBytes+1))
-	if err != nil {
-		return nil, err
-	}
-	if len(raw) > maxFileBytes {
-		return nil, fmt.Errorf("%s is larger than %d bytes", file, maxFileBytes)
-	}
-	text, _, err := transform.Bytes(unicode.BOMOverride(encoding.Nop.NewDecoder()), raw)
-	if err != nil || !utf8.Valid(text) {
+	if !utf8.Valid(text) {
 		return nil, fmt.Errorf("%s is not UTF-8 text; save it with that encoding", file)
 	}
 	return text, nil

@@ -57,8 +57,7 @@ func (s Service) Check() Check {
 		found.addJWT("the token in "+s.TokenFile, token)
 		config := &tls.Config{ServerName: s.ServerName, MinVersion: tls.VersionTLS12}
 		if s.CA != "" {
-			config.RootCAs = x509.NewCertPool()
-			config.RootCAs.AppendCertsFromPEM(smallfile.PEM(ca))
+			config.RootCAs, _ = smallfile.CertPool(ca) // an empty pool fails the handshake
 		}
 		for _, address := range s.Addresses {
 			if u, invalid := url.Parse(strings.TrimSpace(address)); invalid == nil && (u.Scheme == "https" || u.Scheme == "tls") {
@@ -73,10 +72,10 @@ func read(path string) (content []byte, err error) {
 	if path == "" {
 		return nil, nil
 	}
-	if content, err = smallfile.Read(path, 1<<20); err != nil {
+	if content, err = smallfile.ReadText(path, smallfile.MaxSize); err != nil {
 		return nil, fmt.Errorf("%s %w", path, err)
 	}
-	return smallfile.Text(content), nil
+	return content, nil
 }
 
 // add records the earliest expiry time under a name.

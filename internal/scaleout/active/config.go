@@ -12,6 +12,7 @@ import (
 	"strings"
 
 	"github.com/iggykafka/gateway/core/server"
+	"github.com/iggykafka/gateway/internal/util/network"
 	"github.com/iggykafka/gateway/internal/util/parse"
 )
 
@@ -69,7 +70,7 @@ func (c Config) checkAdvertise() error {
 	}
 	host, port := split(c.Advertise)
 	portIsZero := port != "" && strings.Trim(port, "0") == ""
-	if wildcard(host) || portIsZero {
+	if network.Wildcard(host) || portIsZero {
 		return fmt.Errorf("scale_out.advertise: %q is not an address that other gateways can connect to", c.Advertise)
 	}
 	return nil
@@ -101,5 +102,3 @@ func split(address string) (host, port string) {
 	}
 	return strings.Trim(address, "[]"), ""
 }
-
-func wildcard(host string) bool { return host == "" || net.ParseIP(host).IsUnspecified() }

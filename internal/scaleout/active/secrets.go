@@ -38,12 +38,11 @@ func (s *Secrets) load(c Config) ([][]byte, error) {
 // accepted too. blanks has a warning for each file that ends in more white space than one line end.
 func (c Config) secrets() (secrets [][]byte, blanks []string, err error) {
 	read := func(key, path string) error {
-		content, err := smallfile.Read(path, maxSecretFile)
+		content, err := smallfile.ReadText(path, maxSecretFile)
 		if err != nil {
 			return fmt.Errorf("%s: %s %w", key, path, err)
 		}
-		content = smallfile.Text(content)
-		secret := bytes.TrimRight(content, "\r\n")
+		secret := smallfile.Whole(content)
 		if len(secret) < peer.MinSecret {
 			return fmt.Errorf("%s: the secret in %s has %d bytes and needs at least %d; %s", key, path, len(secret), peer.MinSecret, secretAdvice)
 		}

@@ -16,3 +16,9 @@ func TestLoopback(t *testing.T) {
 		require.False(t, network.Loopback(host), host)
 	}
 }
+
+func TestWildcard(t *testing.T) {
+	for host, want := range map[string]bool{"": true, "0.0.0.0": true, "::": true, "::ffff:0.0.0.0": true, "127.0.0.1": false, "localhost": false} {
+		require.Equal(t, want, network.Wildcard(host), host)
+	}
+}

@@ -63,3 +63,6 @@ func Loopback(host string) bool {
 	ip, _ := netip.ParseAddr(host) // the zero address is not a loopback address
 	return host == "localhost" || ip.IsLoopback()
 }
+
+// Wildcard reports whether the host of a listener's address means all interfaces: it is empty, 0.0.0.0 or ::.
+func Wildcard(host string) bool { return host == "" || net.ParseIP(host).IsUnspecified() }

@@ -10,6 +10,9 @@ import (
 	"os"
 )
 
+// MaxSize is ample for a file with a secret, a key or certificates.
+const MaxSize = 1 << 20
+
 var (
 	errFolder  = errors.New("is a directory, not a file")
 	errRegular = errors.New("is not a regular file") // a pipe or a device, which may never end
@@ -28,6 +31,15 @@ func Read(path string, most int64) ([]byte, error) {
 		return nil, errRegular
 	}
 	return ReadStream(path, most)
+}
+
+// ReadText is Read, followed by [Text].
+func ReadText(path string, most int64) ([]byte, error) {
+	content, err := Read(path, most)
+	if err != nil {
+		return nil, err
+	}
+	return Text(content), nil
 }
 
 // ReadStream is Read for a file that is read once. It also accepts a pipe, such as

@@ -3,7 +3,6 @@ package smallfile
 import (
 	"bufio"
 	"bytes"
-	"fmt"
 	"io"
 
 	"golang.org/x/text/encoding/unicode"
@@ -47,23 +46,4 @@ func PEM(content []byte) []byte {
 		clean = append(clean, bytes.TrimLeft(line, " \t\ufeff")...) // concatenated files have several marks
 	}
 	return clean
-}
-
-// Blanks are the invisible characters that editors and copying leave at the end of a file.
-const Blanks = " \t\r\n"
-
-// TrailingBlanks describes what follows the text of a secret, apart from one line end, as in
-// `trailing spaces (" \n")`. It returns "" if nothing does.
-func TrailingBlanks(content []byte) string {
-	tail := content[len(bytes.TrimRight(content, Blanks)):]
-	first, rest, _ := bytes.Cut(WithLF(tail), []byte("\n"))
-	switch {
-	case len(first) > 0 && len(rest) > 0:
-		return fmt.Sprintf("trailing spaces and blank lines (%.20q)", tail)
-	case len(first) > 0:
-		return fmt.Sprintf("trailing spaces (%.20q)", tail)
-	case len(rest) > 0:
-		return fmt.Sprintf("trailing blank lines (%.20q)", tail)
-	}
-	return ""
 }

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/iggykafka/gateway/core/server"
+	"github.com/iggykafka/gateway/internal/util/network"
 )
 
 const (
@@ -20,8 +21,6 @@ type endpoint struct {
 	name, host, port string // the name is in upper case
 	from             variable
 }
-
-func (e endpoint) isWildcard() bool { return e.host == "" || net.ParseIP(e.host).IsUnspecified() }
 
 func (e endpoint) sameName(other endpoint) bool { return e.name == other.name }
 
@@ -132,7 +131,7 @@ func (t *translator) publicEndpoint(e endpoint, advertised []endpoint) endpoint 
 	if i := slices.IndexFunc(advertised, e.sameName); i >= 0 {
 		return advertised[i]
 	}
-	if e.isWildcard() {
+	if network.Wildcard(e.host) {
 		e.host = ""
 		if !e.from.isSet() && !t.env.bitnami {
 			e.host = "localhost" // as in Apache's image

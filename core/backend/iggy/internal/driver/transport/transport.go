@@ -6,7 +6,6 @@ import (
 	"bytes"
 	"context"
 	"crypto/tls"
-	"crypto/x509"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -45,14 +44,11 @@ func NewDialer(on network.Network, address string, cfg driver.TLS) (Dialer, erro
 	if cfg.CAFile == "" {
 		return d, nil
 	}
-	pem, err := smallfile.Read(cfg.CAFile, 1<<20)
+	pool, err := smallfile.ReadCertPool(cfg.CAFile)
 	if err != nil {
 		return Dialer{}, &driver.ConfigError{Key: "iggy.tls.ca_file", Cause: fmt.Errorf("%s %w", cfg.CAFile, err)}
 	}
-	d.tls.RootCAs = x509.NewCertPool()
-	if !d.tls.RootCAs.AppendCertsFromPEM(smallfile.PEM(pem)) {
-		return Dialer{}, &driver.ConfigError{Key: "iggy.tls.ca_file", Cause: fmt.Errorf("%s holds no certificate in PEM", cfg.CAFile)}
-	}
+	d.tls.RootCAs = pool
 	return d, nil
 }
 
