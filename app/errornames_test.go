@@ -8,6 +8,8 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"go.uber.org/zap"
+
+	"github.com/iggykafka/gateway/app/doctor"
 )
 
 func TestMessagesUseCurrentErrorNames(t *testing.T) {
@@ -17,7 +19,7 @@ func TestMessagesUseCurrentErrorNames(t *testing.T) {
 	program{err: &out}.printError(failure)
 	log, err := newLogger(Log{Level: "info", Format: "json"}, &out)
 	require.NoError(t, err)
-	log.Warn("failed", zap.Error(failure), zap.String("code", kerr.NotLeaderForPartition.Message))
-	require.Equal(t, 2, strings.Count(out.String(), "orders/0: NOT_LEADER_OR_FOLLOWER: "), out.String())
-	require.Contains(t, out.String(), `"code":"NOT_LEADER_FOR_PARTITION"`, "a value stays")
+	log.Warn("failed", zap.Error(failure))
+	require.NoError(t, doctor.Report{{Text: failure.Error()}}.JSON(&out))
+	require.Equal(t, 3, strings.Count(out.String(), "orders/0: NOT_LEADER_OR_FOLLOWER: "), out.String())
 }

@@ -158,7 +158,7 @@ type refusal struct {
 }
 
 func (r *refusal) Error() string {
-	return protocol.WithCurrentErrorNames(r.code.Message) + ": " + r.message
+	return protocol.ErrorName(r.code) + ": " + r.message
 }
 func (r *refusal) Unwrap() error { return r.code }
 

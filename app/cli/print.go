@@ -109,7 +109,7 @@ type change struct {
 func (report *changeReport) add(name, result string, err error) {
 	c := change{Name: name, Result: result}
 	if err = simplifyError(err); err != nil {
-		c.Result, c.Error, c.err = "failed", err.Error(), err
+		c.Result, c.Error, c.err = "failed", protocol.WithCurrentErrorNames(err.Error()), err
 	}
 	*report = append(*report, c)
 }
@@ -154,9 +154,9 @@ type explainedError struct {
 
 func (e explainedError) Error() string {
 	if e.text == "" {
-		return e.code.Message
+		return protocol.ErrorName(e.code)
 	}
-	return fmt.Sprintf("%s: %s", e.code.Message, e.text)
+	return fmt.Sprintf("%s: %s", protocol.ErrorName(e.code), e.text)
 }
 
 func (e explainedError) Unwrap() error { return e.code }

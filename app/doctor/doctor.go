@@ -116,10 +116,15 @@ func (r Report) Text(w io.Writer) error {
 
 // JSON writes the report as a JSON document.
 func (r Report) JSON(w io.Writer) error {
+	findings := []Finding{}
+	for _, f := range r {
+		f.Text = protocol.WithCurrentErrorNames(f.Text)
+		findings = append(findings, f)
+	}
 	return cli.WriteJSON(w, struct {
 		Healthy  bool      `json:"healthy"`
 		Findings []Finding `json:"findings"`
-	}{r.Healthy(), append([]Finding{}, r...)})
+	}{r.Healthy(), findings})
 }
 
 // requestTimeout limits each request to a server.

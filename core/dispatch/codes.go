@@ -6,6 +6,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/iggykafka/gateway/internal/protocol"
 )
 
 // This file finds the error codes in any response, for the error metrics and for traces.
@@ -124,4 +126,4 @@ func walk(v reflect.Value, steps []step, counter *codeCounter) {
 }
 
 // codeName is Kafka's name of an error code: "UNKNOWN_TOPIC_OR_PARTITION".
-func codeName(code int16) string { return kerr.TypedErrorForCode(code).Message }
+func codeName(code int16) string { return protocol.ErrorName(kerr.TypedErrorForCode(code)) }

@@ -1,11 +1,21 @@
 package protocol
 
-import "strings"
+import (
+	"strings"
 
-// This file gives error codes their current names in text that people read. The client
-// library still has an older name, which metric labels and JSON values keep for compatibility.
+	"github.com/twmb/franz-go/pkg/kerr"
+)
 
-var renamed = strings.NewReplacer("NOT_LEADER_FOR_PARTITION", "NOT_LEADER_OR_FOLLOWER")
+// The client library still has the old name of one error code. Messages, metric labels and JSON show Kafka's current one.
+const (
+	oldName     = "NOT_LEADER_FOR_PARTITION"
+	currentName = "NOT_LEADER_OR_FOLLOWER"
+)
 
-// WithCurrentErrorNames returns a message with the names that Kafka 4.4 uses.
-func WithCurrentErrorNames(message string) string { return renamed.Replace(message) }
+// ErrorName returns the name that Kafka 4.4 gives an error, such as UNKNOWN_TOPIC_OR_PARTITION.
+func ErrorName(code *kerr.Error) string { return WithCurrentErrorNames(code.Message) }
+
+// WithCurrentErrorNames is for a message that may quote an error of the client library.
+func WithCurrentErrorNames(message string) string {
+	return strings.ReplaceAll(message, oldName, currentName)
+}

@@ -127,7 +127,7 @@ func (a *Audit) Changed(who security.Requester, api kmsg.Key, c security.Change)
 	a.log.Info("a change was requested", append(fields,
 		clientText("principal", who.Principal.String()), zap.String("api", protocol.APIName(api.Int16())),
 		zap.String("resource_type", c.ResourceType), clientText("resource", c.Resource), list("details", c.Details, sanitize),
-		zap.String("outcome", string(c.Outcome)), list("errors", c.Errors, func(code int16) string { return kerr.TypedErrorForCode(code).Message }),
+		zap.String("outcome", string(c.Outcome)), list("errors", c.Errors, func(code int16) string { return protocol.ErrorName(kerr.TypedErrorForCode(code)) }),
 		zap.String("listener", who.Listener), clientText("host", who.Host), clientText("client_id", who.ClientID))...)
 }
 

@@ -14,6 +14,7 @@ import (
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/core/record"
 	"github.com/iggykafka/gateway/core/security"
+	"github.com/iggykafka/gateway/internal/protocol"
 	"github.com/iggykafka/gateway/internal/scaleout/peer"
 )
 
@@ -105,15 +106,15 @@ func errorOf(ctx context.Context, code int16) error {
 	case ctx.Err() != nil:
 		return ctx.Err()
 	case kafka == kerr.CorruptMessage, kafka == kerr.KafkaStorageError:
-		return fmt.Errorf("%w: Fetch returned %s", record.ErrCorrupt, kafka.Message)
+		return fmt.Errorf("%w: Fetch returned %s", record.ErrCorrupt, protocol.ErrorName(kafka))
 	case kafka == kerr.OffsetOutOfRange:
 		return backend.ErrOffsetOutOfRange
 	case kafka == kerr.UnknownTopicOrPartition, kafka == kerr.UnknownTopicID:
 		return backend.ErrUnknownTopic
 	case kafka.Retriable:
-		return fmt.Errorf("%w: Fetch returned %s", backend.ErrUnavailable, kafka.Message)
+		return fmt.Errorf("%w: Fetch returned %s", backend.ErrUnavailable, protocol.ErrorName(kafka))
 	}
-	return fmt.Errorf("%w with %s", ErrRefused, kafka.Message)
+	return fmt.Errorf("%w with %s", ErrRefused, protocol.ErrorName(kafka))
 }
 
 // readOnly allows reading one topic. A filter that unmasks records for callers with some

@@ -23,6 +23,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/iggykafka/gateway/internal/protocol"
 	"github.com/iggykafka/gateway/internal/util/backoff"
 )
 
@@ -189,7 +190,7 @@ func denied(err error) bool {
 // brief leaves out the generic description of an error code, and the ports of a connection.
 func brief(err error) string {
 	if code, ok := errors.AsType[*kerr.Error](err); ok {
-		return code.Message
+		return protocol.ErrorName(code)
 	}
 	if op, ok := errors.AsType[*net.OpError](err); ok {
 		return op.Err.Error()

@@ -16,6 +16,7 @@ import (
 	"github.com/iggykafka/gateway/internal/health/cause"
 	"github.com/iggykafka/gateway/internal/health/problem"
 	"github.com/iggykafka/gateway/internal/health/watchdog/alarm"
+	"github.com/iggykafka/gateway/internal/protocol"
 )
 
 const (
@@ -185,7 +186,7 @@ func (m *clientMonitor) judgeResponse(c call, e *problem.Exchange, noted error, 
 
 // explain returns a code with the most precise cause that is known.
 func explain(p part, noted error) error {
-	name := kerr.TypedErrorForCode(p.code).Message
+	name := protocol.ErrorName(kerr.TypedErrorForCode(p.code))
 	switch {
 	case noted != nil:
 		return fmt.Errorf("%s: %w", name, noted)

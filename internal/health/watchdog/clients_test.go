@@ -169,7 +169,7 @@ func TestResponsesThatAreProblems(t *testing.T) {
 		exchange
 		want string
 	}{
-		{produced(kerr.NotLeaderForPartition), writesFail + "NOT_LEADER_FOR_PARTITION"},
+		{produced(kerr.NotLeaderForPartition), writesFail + "NOT_LEADER_OR_FOLLOWER"},
 		{producedTo("orders", 1, kerr.NotEnoughReplicas, "Later."), writesFail + "NOT_ENOUGH_REPLICAS: Later."},
 		{producedTo("orders", 1, kerr.NotEnoughReplicas, "Later.").noting(errStrange), writesFail + "NOT_ENOUGH_REPLICAS: strange"},
 		{produced(kerr.RequestTimedOut).withTimeout(5000, 5*time.Second), writesFail + "REQUEST_TIMED_OUT"},
@@ -246,7 +246,7 @@ func TestFetchesThatOutlastTheirClient(t *testing.T) {
 		s.expect("orders/0: its writes keep failing: strange")
 		s.heal()
 		write()
-		s.expect(readsFail + "NOT_LEADER_FOR_PARTITION")
+		s.expect(readsFail + "NOT_LEADER_OR_FOLLOWER")
 		time.Sleep(25 * time.Second)
 		s.expect()
 	})

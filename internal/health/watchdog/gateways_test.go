@@ -73,7 +73,7 @@ func TestSeveralGateways(t *testing.T) {
 	}
 	runCluster(t, "only the right gateway must serve a client", func(s scene, c *cluster) {
 		s.serveFor(time.Minute, misdirected...)
-		s.expect("gateway 7: its group requests and transaction requests keep failing: NOT_COORDINATOR", writesFail+"NOT_LEADER_FOR_PARTITION")
+		s.expect("gateway 7: its group requests and transaction requests keep failing: NOT_COORDINATOR", writesFail+"NOT_LEADER_OR_FOLLOWER")
 		c.after(func() { c.leader, c.membership.Controller = 8, 8 })
 		s.serveFor(time.Minute, misdirected...)
 		s.serve(produced(noError).leftAfter(40*time.Second, 0))

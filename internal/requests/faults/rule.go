@@ -124,7 +124,7 @@ func findAPI(served *dispatch.Table, name string) (key int16, err error) {
 func findError(name string) (*kerr.Error, error) {
 	wanted := protocol.WithCurrentErrorNames(strings.ToUpper(name))
 	for code := int16(-1); code <= math.MaxUint8; code++ { // kerr has no list of its errors
-		if known := kerr.TypedErrorForCode(code); known != nil && protocol.WithCurrentErrorNames(known.Message) == wanted {
+		if known := kerr.TypedErrorForCode(code); known != nil && protocol.ErrorName(known) == wanted {
 			return known, nil
 		}
 	}

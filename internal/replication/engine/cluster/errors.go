@@ -13,6 +13,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/iggykafka/gateway/internal/protocol"
 )
 
 // ErrAgain marks an error as temporary.
@@ -116,7 +118,7 @@ type refusal struct {
 	message string
 }
 
-func (r refusal) Error() string { return r.code.Message + ": " + r.message }
+func (r refusal) Error() string { return protocol.ErrorName(r.code) + ": " + r.message }
 func (r refusal) Unwrap() error { return r.code }
 
 // UnlessFull returns err as it is, unless it reports a full disk. It then makes the error permanent, because a replica
