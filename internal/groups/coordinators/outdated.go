@@ -20,24 +20,21 @@ const groupsSaved = "saved"
 // concurrentDrops is the number of deletions that share a sync of the store.
 const concurrentDrops = 256
 
-// markSaved stores the entry groupsSaved, once the store has the time of the switch.
+// groupsAreOutdated reports whether another coordinator has run since the groups were saved.
+func groupsAreOutdated(entries map[string][]byte) bool {
+	return entries[groupsSaved] != nil && entries[retentionStart] == nil
+}
+
+// markSaved stores the entry groupsSaved. The store must already have the time of the switch.
 func (l *retainingLedger) markSaved(ctx context.Context) error {
-	entries, err := l.backend.Entries(ctx, format.KindOffsetsRetention)
-	if err != nil || entries[retentionStart] == nil || entries[groupsSaved] != nil {
-		return err
-	}
 	return l.backend.ChangeEntries(ctx, format.KindOffsetsRetention, map[string][]byte{groupsSaved: []byte("true")})
 }
 
-// dropOutdatedGroups deletes the saved state of all groups if another coordinator has run since it was saved. Committed
-// offsets stay. So does a state in a newer format, for which the coordinator refuses to start.
-func (l *retainingLedger) dropOutdatedGroups(ctx context.Context) error {
-	entries, err := l.backend.Entries(ctx, format.KindOffsetsRetention)
-	if err != nil || entries[retentionStart] != nil || entries[groupsSaved] == nil {
-		return err
-	}
+// dropSavedGroups deletes the saved state of all groups. Committed offsets stay. So does a state in a newer format,
+// for which the coordinator refuses to start.
+func (l *retainingLedger) dropSavedGroups(ctx context.Context) error {
 	var outdated []string
-	err = l.Ledger.EachGroup(ctx, func(group string, state []byte) error {
+	err := l.Ledger.EachGroup(ctx, func(group string, state []byte) error {
 		if state != nil && !errors.Is(format.GroupSnapshot.Check(state), format.ErrNewer) {
 			outdated = append(outdated, group)
 		}

@@ -45,19 +45,24 @@ func (l *retainingLedger) Fullness() fullness.Ratios {
 }
 
 func (l *retainingLedger) EachGroup(ctx context.Context, each func(group string, state []byte) error) error {
-	h, err := l.readHandover(ctx)
+	entries, err := l.backend.Entries(ctx, format.KindOffsetsRetention)
 	if err != nil {
 		return err
 	}
-	if err := l.dropOutdatedGroups(ctx); err != nil {
-		return err
+	h := l.adoptHandover(entries)
+	if groupsAreOutdated(entries) {
+		if err := l.dropSavedGroups(ctx); err != nil {
+			return err
+		}
 	}
 	if err := l.Ledger.EachGroup(ctx, each); err != nil {
 		return err
 	}
 	// Groups also load from a store that cannot write. ExpireOffsets tries again to store the time.
-	_ = l.storeHandover(ctx, h)
-	_ = l.markSaved(ctx)
+	err = l.storeHandover(ctx, h)
+	if err == nil && entries[groupsSaved] == nil {
+		_ = l.markSaved(ctx)
+	}
 	return nil
 }
 
@@ -75,7 +80,7 @@ func (l *retainingLedger) ExpireOffsets(ctx context.Context, group string, befor
 	return l.Ledger.ExpireOffsets(ctx, group, before, keep)
 }
 
-// readHandover returns the stored time of the switch. If there is none, the switch is now.
+// readHandover returns the time of the switch. It reads the store only if that time is not yet known.
 func (l *retainingLedger) readHandover(ctx context.Context) (coordinator.Handover, error) {
 	if h, ok := l.Handover(); ok {
 		return h, nil
@@ -84,12 +89,18 @@ func (l *retainingLedger) readHandover(ctx context.Context) (coordinator.Handove
 	if err != nil {
 		return coordinator.Handover{}, err
 	}
+	return l.adoptHandover(entries), nil
+}
+
+// adoptHandover returns the time of the switch, which its first call takes from the entries. If they have none, the
+// switch is now.
+func (l *retainingLedger) adoptHandover(entries map[string][]byte) coordinator.Handover {
 	h := coordinator.Handover{Time: time.Now(), ThisRun: true}
 	if ms, err := strconv.ParseInt(string(entries[retentionStart]), 10, 64); err == nil {
 		h = coordinator.Handover{Time: time.UnixMilli(ms)}
 	}
 	l.handover.CompareAndSwap(nil, &h)
-	return *l.handover.Load(), nil
+	return *l.handover.Load()
 }
 
 // storeHandover stores the time of a switch that began this run, unless it has done so.
