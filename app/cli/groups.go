@@ -55,7 +55,8 @@ func groupsList(o *options) *cobra.Command {
 					return nil, UsageError{fmt.Errorf("--state: %w", err)}
 				}
 			}
-			found, err := admin.ListGroups(ctx, states...)
+			// If only some brokers fail, the groups of the others are printed together with the error.
+			found, listErr := admin.ListGroups(ctx, states...)
 			lags := lagsForList(ctx, admin, func(context.Context) ([]string, error) { return found.Groups(), nil })
 			rows := groupRows{}
 			for _, g := range found.Sorted() {
@@ -64,9 +65,9 @@ func groupsList(o *options) *cobra.Command {
 			// A gateway with groups.coordinator set to memory deletes a group when its last member leaves.
 			// Add a note that such groups are not listed.
 			if inMemory, _ := usesMemoryCoordinator(ctx, admin); inMemory && (len(states) == 0 || slices.Contains(states, "Empty")) {
-				return resultWithNote{lags.noted(rows), stoppedGroupsNote}, err
+				return resultWithNote{lags.noted(rows), stoppedGroupsNote}, listErr
 			}
-			return lags.noted(rows), err
+			return lags.noted(rows), listErr
 		})}
 	c.Flags().StringSliceVar(&states, "state", nil, "list only groups in these states, such as Stable,Empty")
 	return c
@@ -84,7 +85,8 @@ type groupDetails struct {
 	Offsets      []lagRow    `json:"offsets"`
 	Lag          int64       `json:"lag"`            // the sum over all partitions with a known lag
 	Kept         int64       `json:"kept,omitempty"` // the part of a share group's lag that has failed
-	reads        lag.Group
+	// reads has the topics, the holders of their partitions, and the commits. addLag computes Offsets and Lag from it.
+	reads lag.Group
 }
 
 func newGroupDetails(name string) *groupDetails {
@@ -234,14 +236,16 @@ func readGroups(ctx context.Context, admin adminClient, names []string) (details
 	bounds, boundsErr := readLogBounds(ctx, admin, slices.Sorted(maps.Keys(topics)))
 	details, failed = groupDetailsList{}, map[string]error{}
 	for i, g := range found {
-		err := cmp.Or(errs[i], boundsErr)
-		if err == nil {
-			err = g.addLag(bounds)
+		if err := cmp.Or(errs[i], boundsErr); err != nil {
+			failed[names[i]] = simplifyError(err)
+			continue
 		}
-		if err == nil {
-			details, err = append(details, *g), g.lagError()
+		if err := g.addLag(bounds); err != nil {
+			failed[names[i]] = simplifyError(err)
+			continue
 		}
-		if err != nil {
+		details = append(details, *g)
+		if err := g.lagError(); err != nil {
 			failed[names[i]] = simplifyError(err)
 		}
 	}
@@ -252,23 +256,31 @@ func readGroups(ctx context.Context, admin adminClient, names []string) (details
 const noMembers = "no members"
 
 // readGroup returns a group's members and committed offsets. Each type of group has its own API.
-func readGroup(ctx context.Context, admin adminClient, name string) (g *groupDetails, err error) {
+func readGroup(ctx context.Context, admin adminClient, name string) (*groupDetails, error) {
 	for _, describe := range []func(context.Context, adminClient, string) (*groupDetails, error){
 		describeClassicGroup, describeConsumerGroup, describeShareGroup, describeStreamsGroup,
 	} {
-		if g, err = describe(ctx, admin, name); err != nil || g != nil && g.Type == "share" {
+		g, err := describe(ctx, admin, name)
+		switch {
+		case err != nil:
 			return g, err
-		} else if g != nil {
-			return g, g.addCommits(ctx, admin)
+		case g == nil: // the group has another type
+			continue
+		case g.Type == "share": // it has no commits; describeShareGroup has read its start offsets
+			return g, nil
 		}
+		return g, g.addCommits(ctx, admin)
 	}
 	// With groups.coordinator set to memory, only the offsets remain after the last member leaves.
-	g = newGroupDetails(name)
+	g := newGroupDetails(name)
 	g.State = noMembers
-	if err = g.addCommits(ctx, admin); err == nil && len(g.reads.Committed) == 0 {
-		err = kerr.GroupIDNotFound
+	if err := g.addCommits(ctx, admin); err != nil {
+		return g, err
 	}
-	return g, err
+	if len(g.reads.Committed) == 0 {
+		return g, kerr.GroupIDNotFound
+	}
+	return g, nil
 }
 
 // describeClassicGroup describes a classic group. It returns nil for any other group.

@@ -62,18 +62,24 @@ func (s *schemaCommands) writing(work schemaAction) func(*cobra.Command, []strin
 	})
 }
 
-// findRegistry sets the registry's URL, unless the user has.
+// findRegistry sets the registry's URL, unless the user has. It asks the cluster. If that fails, it falls back to
+// defaultRegistry, but only if the user has named no cluster: a change must not go to another cluster's registry.
 func (s *schemaCommands) findRegistry(ctx context.Context) error {
-	if s.registry.URL != "" && s.registry.URL != builtinRegistry {
+	wantsBuiltin := s.registry.URL == builtinRegistry
+	if s.registry.URL != "" && !wantsBuiltin {
 		return nil
 	}
 	err := s.registry.find(ctx, s.options)
-	named := s.registry.URL != "" || s.bootstrap != nil || s.fromEnv != nil || s.connection.CommandConfig != ""
-	if err != nil && !named {
-		s.registry.URL = defaultRegistry
-		return nil
+	if err == nil || wantsBuiltin || s.namesCluster() {
+		return err
 	}
-	return err
+	s.registry.URL = defaultRegistry
+	return nil
+}
+
+// namesCluster reports whether the user has said which cluster to use.
+func (s *schemaCommands) namesCluster() bool {
+	return s.bootstrap != nil || s.fromEnv != nil || s.connection.CommandConfig != ""
 }
 
 func (s *schemaCommands) run(c *cobra.Command, args []string, work schemaAction) (result, error) {
@@ -89,6 +95,7 @@ func (s *schemaCommands) run(c *cobra.Command, args []string, work schemaAction)
 	defer closeRegistry()
 	output, err := work(ctx, c, registry, args)
 	if err != nil && ctx.Err() != nil {
+		// Report the timeout or the signal in place of err. If a change is only half done, the user must still learn that.
 		left, _ := errors.AsType[schemas.LeftBehind](err)
 		err = errors.Join(s.explainError(c, ctx.Err()), left.Err)
 	}
@@ -116,7 +123,11 @@ func rowsOfVersions(versions ...schemas.Version) versionRows {
 func (rows versionRows) table(t *table) {
 	t.row("SUBJECT", "VERSION", "ID", "TYPE")
 	for _, r := range rows {
-		t.row(r.Subject, strconv.Itoa(r.Version)+map[bool]string{true: " (deleted)"}[r.Deleted], r.ID, r.Type)
+		version := strconv.Itoa(r.Version)
+		if r.Deleted {
+			version += " (deleted)"
+		}
+		t.row(r.Subject, version, r.ID, r.Type)
 	}
 }
 

@@ -50,22 +50,35 @@ func (f *schemaFile) read(c *cobra.Command, args []string) (v schemas.Version, e
 		version, _ := strconv.Atoi(parts[3]) // it has at most nine digits
 		v.References = append(v.References, sr.SchemaReference{Name: parts[1], Subject: parts[2], Version: version})
 	}
-	var content []byte
-	if name != "-" {
-		content, err = smallfile.ReadStream(name, schemas.MaxBytes)
-	} else if content, err = io.ReadAll(io.LimitReader(c.InOrStdin(), schemas.MaxBytes+1)); len(content) > schemas.MaxBytes {
-		err = fmt.Errorf("is larger than %d MiB", schemas.MaxBytes>>20)
-	}
-	v.Text = string(smallfile.Text(content))
-	if err == nil && !utf8.ValidString(v.Text) {
-		err = errors.New("is not UTF-8")
-	}
+	text, err := readSchemaText(name, c.InOrStdin())
 	if err != nil {
 		return v, fmt.Errorf("%s %w", name, err)
 	}
-	v.Text = schemas.FixLineEnds(v.Text) // another registry may not
+	// The built-in registry repairs line ends itself, but another one may store the text as it is.
+	v.Text = schemas.FixLineEnds(text)
 	v.Type, err = f.typeOf(name, v.Text)
 	return v, err
+}
+
+// readSchemaText returns the text of a file, or of stdin if the name is "-". An error is the rest of a sentence that
+// begins with the name.
+func readSchemaText(name string, stdin io.Reader) (_ string, err error) {
+	var content []byte
+	if name == "-" {
+		content, err = io.ReadAll(io.LimitReader(stdin, schemas.MaxBytes+1))
+	} else {
+		content, err = smallfile.ReadStream(name, schemas.MaxBytes)
+	}
+	text := smallfile.Text(content)
+	switch {
+	case len(content) > schemas.MaxBytes:
+		return "", fmt.Errorf("is larger than %d MiB", schemas.MaxBytes>>20)
+	case err != nil:
+		return "", err
+	case !utf8.Valid(text):
+		return "", errors.New("is not UTF-8")
+	}
+	return string(text), nil
 }
 
 func (f *schemaFile) typeOf(name, text string) (format sr.SchemaType, err error) {
@@ -97,29 +110,35 @@ func (s *schemaCommands) create() *cobra.Command {
 	file.addTo(c)
 	compatibility := c.Flags().String("compatibility", "", "set the subject's compatibility `level` first, such as FULL or NONE")
 	c.RunE = s.writing(func(ctx context.Context, c *cobra.Command, registry *schemas.Registry, args []string) (result, error) {
-		v, err := file.read(c, args)
-		written := schemas.ContentOf(v.Type, schemas.FixLineEnds(v.Text))
-		if err == nil && *compatibility != "" {
-			var level sr.CompatibilityLevel
-			if level.UnmarshalText([]byte(strings.ToUpper(*compatibility))) != nil {
-				return nil, UsageError{errors.New("--compatibility must be NONE, or BACKWARD, FORWARD or FULL with an optional _TRANSITIVE")}
-			}
-			v, err = registry.RegisterAt(ctx, v, level)
-		} else if err == nil {
-			v, err = registry.Register(ctx, v)
-		}
+		written, err := file.read(c, args)
 		if err != nil {
 			return nil, err
 		}
-		if written.Distance(schemas.ContentOf(v.Type, v.Text)) > 0 {
-			fmt.Fprintf(c.ErrOrStderr(), "kafka-gateway: warning: the text of ID %d differs from this file, as when the subject is read-only or an older version has the same meaning; see \"schemas get --id %[1]d\"\n", v.ID)
+		stored, err := registerSchema(ctx, registry, written, *compatibility)
+		if err != nil {
+			return nil, err
 		}
-		warning, _ := registry.Warning(ctx, v) // a user may register without the permission to read
-		warnOfSubject(c.ErrOrStderr(), v.Subject, warning)
-		warnOfOlderVersion(ctx, c.ErrOrStderr(), registry, v)
-		return rowsOfVersions(v), nil
+		if schemas.ContentOf(written.Type, written.Text).Distance(schemas.ContentOf(stored.Type, stored.Text)) > 0 {
+			fmt.Fprintf(c.ErrOrStderr(), "kafka-gateway: warning: the text of ID %d differs from this file, as when the subject is read-only or an older version has the same meaning; see \"schemas get --id %[1]d\"\n", stored.ID)
+		}
+		warning, _ := registry.Warning(ctx, stored) // a user may register without the permission to read
+		warnOfSubject(c.ErrOrStderr(), stored.Subject, warning)
+		warnOfOlderVersion(ctx, c.ErrOrStderr(), registry, stored)
+		return rowsOfVersions(stored), nil
 	})
 	return c
+}
+
+// registerSchema returns v as the registry has stored it. compatibility is the value of --compatibility.
+func registerSchema(ctx context.Context, registry *schemas.Registry, v schemas.Version, compatibility string) (schemas.Version, error) {
+	if compatibility == "" {
+		return registry.Register(ctx, v)
+	}
+	var level sr.CompatibilityLevel
+	if level.UnmarshalText([]byte(strings.ToUpper(compatibility))) != nil {
+		return v, UsageError{errors.New("--compatibility must be NONE, or BACKWARD, FORWARD or FULL with an optional _TRANSITIVE")}
+	}
+	return registry.RegisterAt(ctx, v, level)
 }
 
 // warnOfSubject prints a warning about a subject's schema, unless it is empty.

@@ -54,45 +54,67 @@ func (c *Catalog) LookupBroker(name string) (Definition, bool) {
 // With returns a copy of c whose dynamic defaults are replaced by defaults. It does not change c; pass the result to
 // [Catalog.Adopt] for that. If a default is invalid, it returns an [Error].
 func (c *Catalog) With(defaults Defaults) (*Catalog, error) {
+	if err := c.checkDefaults(defaults); err != nil {
+		return nil, err
+	}
+	next := &Catalog{
+		static:   c.static,
+		defaults: defaults,
+		defs:     slices.Clone(c.static), // starts without c's own dynamic defaults
+		entries:  plainEntries(c.static),
+		byName:   map[string]*Definition{},
+	}
+	addUnlisted(next.byName) // the configs that are not in defs, such as iggy.format; they have no dynamic defaults
+	for i := range next.defs {
+		d := &next.defs[i]
+		next.byName[d.Name] = d
+		d.dynamic = defaults.of(d)
+		if len(d.dynamic) > 0 {
+			d.Default = d.dynamic[0].Value
+			next.entries[i].showDynamicDefaults(d)
+		}
+	}
+	next.plain = next.resolve(nil)
+	if err := next.ValidateAll(nil); err != nil { // checks the defaults against each other
+		return nil, err
+	}
+	return next, nil
+}
+
+// checkDefaults checks the name and the value of each default.
+func (c *Catalog) checkDefaults(defaults Defaults) error {
 	for _, configs := range []map[string]string{defaults.Broker, defaults.Cluster} {
 		for _, name := range slices.Sorted(maps.Keys(configs)) {
 			d, ok := c.LookupBroker(name)
 			if !ok {
-				return nil, Error("Cannot update these configs dynamically: [" + name + "]")
+				return Error("Cannot update these configs dynamically: [" + name + "]")
 			}
 			if _, err := d.Canonical(configs[name]); err != nil {
-				return nil, err
+				return err
 			}
 		}
 	}
-	next := &Catalog{defs: slices.Clone(c.static), static: c.static, defaults: defaults, byName: map[string]*Definition{}}
-	addUnlisted(next.byName)
-	for i := range next.defs {
-		d := &next.defs[i]
-		next.byName[d.Name] = d
-		if value, ok := defaults.Broker[d.Broker]; ok {
-			d.dynamic = append(d.dynamic, Synonym{d.Broker, d.canonical(value), kmsg.ConfigSourceDynamicBrokerConfig})
-		}
-		if value, ok := defaults.Cluster[d.Broker]; ok {
-			d.dynamic = append(d.dynamic, Synonym{d.Broker, d.canonical(value), kmsg.ConfigSourceDynamicDefaultBrokerConfig})
-		}
-		if len(d.dynamic) > 0 {
-			d.Default = d.dynamic[0].Value
-		}
+	return nil
+}
+
+// of returns the dynamic defaults of one topic config. The first takes effect.
+func (d Defaults) of(config *Definition) (found []Synonym) {
+	if value, ok := d.Broker[config.Broker]; ok {
+		found = append(found, Synonym{config.Broker, config.canonical(value), kmsg.ConfigSourceDynamicBrokerConfig})
 	}
-	next.plain, next.entries = next.resolve(nil), plainEntries(c.static)
-	for i, d := range next.defs {
-		if e := &next.entries[i]; len(d.dynamic) > 0 {
-			e.Value, e.Source, e.Synonyms = d.Default, d.dynamic[0].Source, slices.Concat(d.dynamic, e.Synonyms)
-			if s, ok := coarser[d.Broker]; ok {
-				e.Synonyms = append(e.Synonyms, s)
-			}
-		}
+	if value, ok := d.Cluster[config.Broker]; ok {
+		found = append(found, Synonym{config.Broker, config.canonical(value), kmsg.ConfigSourceDynamicDefaultBrokerConfig})
 	}
-	if err := next.ValidateAll(nil); err != nil {
-		return nil, err
+	return found
+}
+
+// showDynamicDefaults changes the entry of a config's static default, so that DescribeConfigs shows the dynamic ones first.
+func (e *Entry) showDynamicDefaults(d *Definition) {
+	e.Value, e.Source = d.Default, d.dynamic[0].Source
+	e.Synonyms = slices.Concat(d.dynamic, e.Synonyms)
+	if inHours, ok := coarser[d.Broker]; ok {
+		e.Synonyms = append(e.Synonyms, inHours)
 	}
-	return next, nil
 }
 
 // Adopt makes c use the defaults of a catalog that [Catalog.With] has returned. Only the store

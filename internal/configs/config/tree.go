@@ -19,6 +19,7 @@ type Tree struct {
 	roots []root
 }
 
+// root is the struct of the gateway's own keys, or that of a plugin.
 type root struct {
 	prefix   string // "" or "plugins.name."
 	value    reflect.Value
@@ -26,7 +27,7 @@ type root struct {
 }
 
 // NewTree returns the keys of the struct that own points to, and those of the plugins.
-// The describe function adds to each key of own what its tag does not say.
+// describe is called for each key of own, and may set what the field's tag lacks, such as the key's help.
 func NewTree(own any, describe func(*Key), plugins Plugins) Tree {
 	t := Tree{[]root{{"", reflect.ValueOf(own).Elem(), describe}}}
 	for _, p := range plugins {
@@ -66,7 +67,7 @@ func (t Tree) walk(wanted func(prefix string) []string) []Key {
 	w := walker{wanted: wanted}
 	for _, r := range t.roots {
 		w.describe = r.describe
-		w.section(Key{Name: r.prefix, Pattern: r.prefix, value: r.value, store: func() {}})
+		w.section(node{name: r.prefix, pattern: r.prefix, value: r.value, store: func() {}})
 	}
 	return w.keys
 }
@@ -77,12 +78,24 @@ type walker struct {
 	keys     []Key
 }
 
-// child returns the key for a field or an entry of a section, whose names end in a dot.
-func (k Key) child(name, pattern string, value reflect.Value) Key {
-	return Key{Name: k.Name + name, Pattern: k.Pattern + pattern, value: value, store: k.store}
+// node is a struct, a map or a field that the walker visits. The name and the pattern of a struct or a map end in a
+// dot, as in "listeners.external." and "listeners.NAME.".
+type node struct {
+	name, pattern string
+	value         reflect.Value
+	// store makes a change of value reach the tree's struct. It has work to do only inside a map; see walker.entries.
+	store func()
 }
 
-func (w *walker) section(s Key) {
+// child returns a field or an entry of n. name and pattern are appended to those of n.
+func (n node) child(name, pattern string, value reflect.Value) node {
+	return node{name: n.name + name, pattern: n.pattern + pattern, value: value, store: n.store}
+}
+
+func (n node) key() Key { return Key{Name: n.name, Pattern: n.pattern, value: n.value, store: n.store} }
+
+// section walks the fields of a struct.
+func (w *walker) section(s node) {
 	for field, value := range s.value.Fields() {
 		name, options := tagOf(field)
 		switch {
@@ -94,7 +107,7 @@ func (w *walker) section(s Key) {
 		case value.Kind() == reflect.Map:
 			w.entries(s.child(name+".", name+".", value))
 		default:
-			k := s.child(name, name, value)
+			k := s.child(name, name, value).key()
 			k.Help = field.Tag.Get("help")
 			k.Size, k.Secret = slices.Contains(options, "size"), slices.Contains(options, "secret")
 			k.Path, k.Zero = slices.Contains(options, "path"), slices.Contains(options, "zero")
@@ -104,10 +117,12 @@ func (w *walker) section(s Key) {
 	}
 }
 
-// entries walks a map in the order of its names. Map values are not addressable, so the
-// keys refer to a copy of the entry and write it back.
-func (w *walker) entries(m Key) {
-	for _, name := range w.wanted(m.Name) {
+// entries walks a map in the order of its names.
+//
+// Go cannot set a field of a map's value in place. So an entry's keys refer to a copy of it, and store puts that copy
+// back into the map. The map may itself be a field of such a copy, so store then calls that of the map.
+func (w *walker) entries(m node) {
+	for _, name := range w.wanted(m.name) {
 		if m.value.IsNil() {
 			m.value.Set(reflect.MakeMap(m.value.Type()))
 			m.store()

@@ -50,7 +50,7 @@ func New(d Deps) *Store {
 	}
 	if d.Log != nil {
 		for _, t := range s.tables {
-			t.outcome.Log = d.Log.Named("configs")
+			t.reloader.Log = d.Log.Named("configs")
 		}
 	}
 	return s
@@ -59,7 +59,7 @@ func New(d Deps) *Store {
 // Load reads the stored configs. The backend has already loaded the topic defaults.
 func (s *Store) Load(ctx context.Context) error {
 	for _, t := range s.tables {
-		if err := t.outcome.Load(ctx); err != nil {
+		if err := t.reloader.Load(ctx); err != nil {
 			return err
 		}
 	}
@@ -69,7 +69,7 @@ func (s *Store) Load(ctx context.Context) error {
 // Close stops background work.
 func (s *Store) Close() {
 	for _, t := range s.tables {
-		t.outcome.Close()
+		t.reloader.Close()
 	}
 }
 

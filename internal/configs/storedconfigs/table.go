@@ -60,21 +60,23 @@ func (s *schema) lookup(name string) (topicconfig.Definition, bool) {
 type table struct {
 	schema
 	entries backend.Entries
-	outcome *entrysync.Reader                  // its lock is held during a change
-	all     atomic.Pointer[map[string]configs] // replaced, never modified
+	// reloader calls load if the stored entries may differ from all: after a change through another gateway, or after
+	// a write whose outcome is unknown. Its lock is held during a change.
+	reloader *entrysync.Reader
+	all      atomic.Pointer[map[string]configs] // replaced, never modified
 }
 
 func newTable(entries backend.Entries, s schema) *table {
 	t := &table{schema: s, entries: entries}
-	t.outcome = entrysync.New(entries, s.kind, t.load)
+	t.reloader = entrysync.New(entries, s.kind, t.load)
 	t.all.Store(&map[string]configs{})
 	return t
 }
 
-// current returns all resources. If a change cannot be loaded, the earlier configs stay in force,
-// and the error says so.
+// current returns all resources, after waiting for a reload that is under way. If a change cannot be loaded, the
+// earlier configs stay in force, and the error says so.
 func (t *table) current() (map[string]configs, error) {
-	err := t.outcome.Await(context.Background())
+	err := t.reloader.Await(context.Background())
 	return *t.all.Load(), err
 }
 
@@ -138,10 +140,10 @@ func (t *table) alter(ctx context.Context, e topicadmin.Edit) topicadmin.Fault {
 	case len(e.Name) > maxName:
 		return topicadmin.Refuse(kerr.InvalidRequest, "%s name must not be longer than %d bytes to have configs", t.noun, maxName)
 	}
-	if err := t.outcome.Lock(ctx); err != nil {
+	if err := t.reloader.Lock(ctx); err != nil {
 		return topicadmin.Failed(err)
 	}
-	defer t.outcome.Unlock()
+	defer t.reloader.Unlock()
 	all := *t.all.Load()
 	next, fault := t.apply(all[e.Name], e)
 	switch {
@@ -191,7 +193,7 @@ func (t *table) store(ctx context.Context, name string, c configs) (err error) {
 		all[name] = c
 	}
 	if err := t.entries.ChangeEntries(ctx, t.kind, map[string][]byte{name: value}); err != nil {
-		t.outcome.Ended(err)
+		t.reloader.Ended(err) // reloads if the write may have been stored after all
 		return err
 	}
 	t.publish(all)

@@ -8,18 +8,19 @@ import (
 	"syscall"
 )
 
+// soReusePort is SO_REUSEPORT, which package syscall lacks on some architectures.
 const soReusePort = 0xf
 
-// Port is a port that is ours also while no server listens there.
+// Port is a TCP port that stays reserved for a test while no server listens on it, for example during a restart.
 type Port struct {
 	// Address is host:port.
 	Address string
 	socket  int
 }
 
-// Reserve binds a socket to a free port and never listens on it: who asks for that
-// port and shares it openly, as Iggy does, or says that it may be in use, as Go and Java
-// do, can still bind to it, and the kernel gives it to nobody who takes any.
+// Reserve binds a socket to a free port, but never listens on it. The kernel then does not choose that port for
+// another socket that binds to port 0. The test's own server can still bind to it by its number, if it sets
+// SO_REUSEPORT, as Iggy does, or SO_REUSEADDR, as Go and Java do.
 func Reserve() (*Port, error) {
 	socket, err := syscall.Socket(syscall.AF_INET, syscall.SOCK_STREAM|syscall.SOCK_CLOEXEC, 0)
 	if err != nil {
@@ -67,9 +68,9 @@ func (p *Port) Listen() (net.Listener, error) {
 	return &listener{l.(*net.TCPListener)}, nil
 }
 
-// listener is one that surely no longer listens when it is closed. A process that
-// is started at that moment has a copy of the socket until it runs its program,
-// and the kernel would give that copy connections meant for the next listener.
+// listener shuts its socket down before it closes it. Closing alone is not enough: a child process has a copy of
+// the socket between fork and exec. That copy would keep listening, and get connections that are meant for the
+// port's next listener.
 type listener struct{ *net.TCPListener }
 
 func (l *listener) Close() error {
@@ -88,5 +89,5 @@ func control(conn syscall.RawConn, do func(socket int) error) error {
 	return failed
 }
 
-// Release gives the port back.
+// Release ends the reservation.
 func (p *Port) Release() { _ = syscall.Close(p.socket) }

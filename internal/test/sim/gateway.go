@@ -40,19 +40,20 @@ type Gateway struct {
 type process struct {
 	*simnet.Process
 	gateway   *Gateway
-	terminate context.CancelFunc
-	killed    atomic.Bool
+	terminate context.CancelFunc // asks the program to shut down, as SIGTERM does
+	killed    atomic.Bool        // by Gateway.Kill, so its log and its error are ignored
 	serving   atomic.Pointer[backend.Backend]
 	exited    chan struct{}
 	err       error // set before exited is closed
-	// dead ends with Kill.
+	// dead ends when the process is killed or has exited. The program's goroutines cannot be killed, so those that
+	// remain are cut off from the world instead.
 	dead context.Context
 	die  context.CancelFunc
 }
 
 func newProcess(g *Gateway, terminate context.CancelFunc) *process {
 	p := &process{Process: g.deployment.Network.Process(g.IP), gateway: g, terminate: terminate, exited: make(chan struct{})}
-	p.dead, p.die = context.WithCancel(context.Background()) // #nosec G118 -- Kill calls it
+	p.dead, p.die = context.WithCancel(context.Background()) // #nosec G118 -- cutOff calls it
 	return p
 }
 
@@ -94,7 +95,7 @@ func (g *Gateway) Start() {
 		} else {
 			log.Info("exited")
 		}
-		p.Kill()
+		p.cutOff()
 	})
 }
 
@@ -107,11 +108,12 @@ func (g *Gateway) Stop() {
 	<-g.current.Load().exited
 }
 
-// Kill is kill -9. The goroutines of the process shut down unheard, without a network or a disk.
+// Kill is kill -9. Go cannot kill goroutines, so Kill takes away the process's network, disk and log, and then lets it
+// shut down. Nothing that it does during that shutdown has an effect.
 func (g *Gateway) Kill() {
 	p := g.current.Load()
 	p.killed.Store(true)
-	p.Kill()
+	p.cutOff()
 	p.terminate()
 }
 

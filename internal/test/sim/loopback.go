@@ -21,8 +21,8 @@ func (p *process) Dial(ctx context.Context, address string) (net.Conn, error) {
 	return conn, err
 }
 
-// Kill closes all sockets of the process.
-func (p *process) Kill() {
+// cutOff ends p.dead, and closes all sockets of the process.
+func (p *process) cutOff() {
 	p.die()
 	p.Process.Kill()
 }
