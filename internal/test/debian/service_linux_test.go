@@ -87,17 +87,17 @@ func TestServiceAndUpgrades(t *testing.T) {
 	m.run("sudo systemctl is-active kafka-gateway-replica; sudo systemctl stop kafka-gateway-replica")
 
 	t.Log("A start waits for an unreachable Iggy without a limit, and can be stopped.")
-	requireWaiting := func(kind, state string) {
+	requireWaiting := func() {
 		m.fails("sudo timeout 20 systemctl restart kafka-gateway")
-		require.Equal(t, kind, m.property("Type"))
-		require.Equal(t, state, m.property("SubState"))
+		require.Equal(t, "notify", m.property("Type"))
+		require.Equal(t, "start", m.property("SubState"))
 		require.Equal(t, "infinity", m.property("TimeoutStartUSec"))
 		m.run("sudo systemctl stop kafka-gateway")
 	}
 	m.run("echo '{storage: {backend: iggy}, iggy: {address: 127.0.0.1:1}}' | sudo tee" + config)
-	requireWaiting("notify", "start")
+	requireWaiting()
 	m.override("/usr/bin/kafka-gateway --config" + config)
-	requireWaiting("exec", "start-post")
+	requireWaiting()
 
 	t.Log("A custom binary that is built on the latest release starts, and survives a reload: from a drop-in, and in place of ours.")
 	requireWorking := func() {
