@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/iggykafka/gateway/internal/groups/lag"
+	"github.com/iggykafka/gateway/internal/protocol"
 )
 
 // This file reads the offsets from which package lag computes the lag of groups.
@@ -35,7 +36,7 @@ func (l lagRow) name() string { return fmt.Sprintf("%s/%d", l.Topic, l.Partition
 
 // setError records why a partition's lag is unknown. A deleted topic does not fail the command.
 func (l *lagRow) setError(err error) {
-	l.Error = simplifyError(err).Error()
+	l.Error = protocol.WithCurrentErrorNames(simplifyError(err).Error())
 	l.failed = !errors.Is(err, kerr.UnknownTopicOrPartition) && !errors.Is(err, kerr.UnknownTopicID)
 }
 

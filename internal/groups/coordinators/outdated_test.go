@@ -1,6 +1,7 @@
 package coordinators
 
 import (
+	"context"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -8,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/iggykafka/gateway/coordinator/memory"
+	"github.com/iggykafka/gateway/core/backend"
 )
 
 func TestGroupsThatTheMemoryCoordinatorHasOutdatedAreDropped(t *testing.T) {
@@ -36,4 +38,24 @@ func TestGroupsThatTheMemoryCoordinatorHasOutdatedAreDropped(t *testing.T) {
 		require.NoError(t, s.SaveGroup(t.Context(), "g", []byte("\x01new members")))
 		require.Equal(t, "\x01new members", load()["g"])
 	})
+}
+
+// countingReads counts the reads of entries.
+type countingReads struct {
+	backend.Backend
+	reads int
+}
+
+func (c *countingReads) Entries(ctx context.Context, kind string) (map[string][]byte, error) {
+	c.reads++
+	return c.Backend.Entries(ctx, kind)
+}
+
+func TestAStartReadsTheEntriesOnce(t *testing.T) {
+	s := newStore(t)
+	for _, start := range []string{"the switch", "a restart"} {
+		counted := &countingReads{Backend: s.Backend}
+		require.NoError(t, Ledger(counted).EachGroup(t.Context(), func(string, []byte) error { return nil }))
+		require.Equal(t, 1, counted.reads, start)
+	}
 }

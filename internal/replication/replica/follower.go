@@ -14,6 +14,7 @@ import (
 	"go.uber.org/zap"
 	"golang.org/x/time/rate"
 
+	"github.com/iggykafka/gateway/internal/protocol"
 	"github.com/iggykafka/gateway/internal/replication/engine/act"
 	"github.com/iggykafka/gateway/internal/replication/engine/assess"
 	"github.com/iggykafka/gateway/internal/replication/engine/cluster"
@@ -84,7 +85,7 @@ func (f *follower) follow(ctx context.Context) {
 		}
 		pause := pollInterval
 		if err != nil && !errors.Is(err, state.ErrSuperseded) {
-			f.publish(assess.Finding{Severity: assess.Error, Subject: subject, Message: err.Error()})
+			f.publish(assess.Finding{Severity: assess.Error, Subject: subject, Message: protocol.WithCurrentErrorNames(err.Error())})
 			pause = retryInterval
 		}
 		_ = backoff.Sleep(ctx, pause)
