@@ -123,7 +123,7 @@ func TestInvalidSchemas(t *testing.T) {
 		"{\n\"type\": \"object\",\n}":  "s.json, line 3: not JSON: invalid character '}'",
 		"{\"const\": \"\xe9\"}":        "s.json is not UTF-8 text",
 		`{"minimum": "1"}`:             "s.json is not a valid JSON Schema: at '/minimum': got string, want number",
-		`{"$ref": "missing.json"}`:     "missing.json: no such file",
+		`{"$ref": "missing.json"}`:     "missing.json cannot be read: no such file",
 		`{"$ref": "."}`:                "is a directory, not a file",
 		strings.Repeat(" ", 1<<20+1):   "s.json is larger than 1048576 bytes",
 		`{"$ref": "urn:example:a"}`:    "refers to urn:example:a, but only local files are loaded",
