@@ -42,12 +42,8 @@ func TestRewriteStopsAtTheFirstError(t *testing.T) {
 		before, during func(*volumeBox, backend.Partition) error
 		want           string
 	}{
-		"the layout cannot be synced": {want: "input/output error", before: failing(errorfs.OpFileSyncData, "meta")},
-		"the marker cannot be synced": {want: "input/output error", before: func(v *volumeBox, p backend.Partition) error {
-			require.NoError(v, v.store.RaiseLayoutForCompaction())
-			return failing(errorfs.OpFileSyncData, "meta")(v, p)
-		}},
-		"the file cannot be created": {want: "input/output error", before: failing(errorfs.OpCreate, "topics")},
+		"the marker cannot be synced": {want: "input/output error", before: failing(errorfs.OpFileSyncData, "meta")},
+		"the file cannot be created":  {want: "input/output error", before: failing(errorfs.OpCreate, "topics")},
 		"the topic is deleted": {want: "deleted", before: func(v *volumeBox, p backend.Partition) error {
 			return v.store.DeleteTopic(v.Context(), p.Topic)
 		}},

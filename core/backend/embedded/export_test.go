@@ -1,7 +1,6 @@
 package embedded
 
 import (
-	"bytes"
 	"context"
 	"io"
 
@@ -96,15 +95,6 @@ func (s *Store) DropCache() { s.meta.DropCache() }
 
 // StopSupervisor keeps the store from reopening itself.
 func (s *Store) StopSupervisor() { s.stopSupervisor() }
-
-// Layout returns the stored layout version, apart from the shared log.
-func (s *Store) Layout() string {
-	stored, _ := s.meta.Get(schema.PlainKey(schema.KeyFormat))
-	if bytes.Equal(stored, schema.EncodeLayout(schema.LayoutSharedLog)) {
-		stored, _ = s.meta.Get(schema.PlainKey(schema.KeyLastingLayout))
-	}
-	return string(stored)
-}
 
 // TransactionKeys counts the stored transaction indexes and aborted transactions.
 func (s *Store) TransactionKeys() (n int) {

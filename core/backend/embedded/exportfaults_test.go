@@ -5,16 +5,12 @@ import (
 
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/backend/embedded/internal/kv"
-	"github.com/iggykafka/gateway/core/backend/embedded/internal/schema"
 )
 
 // SetMetadata stores any key, however malformed.
 func (s *Store) SetMetadata(key, value string) error {
 	return s.meta.Set([]byte(key), []byte(value), kv.Durable)
 }
-
-// RaiseLayoutForCompaction does what precedes a store's first compaction.
-func (s *Store) RaiseLayoutForCompaction() error { return s.meta.RaiseLayout(schema.LayoutCompacted) }
 
 // FlushMetadata moves the metadata from memory to a table.
 func (s *Store) FlushMetadata() error { return s.meta.Flush() }

@@ -9,7 +9,7 @@ import (
 // LimitProducers sets how many keys of producers the store keeps in memory. It precedes Start.
 func (s *Store) LimitProducers(n int) { s.producerLimit = n }
 
-// ListedProducers returns the number of transactional producers that release 0.7.0 would find in a partition.
+// ListedProducers returns the number of transactional producers in a partition's checkpoint.
 func (s *Store) ListedProducers(id backend.Partition) int {
 	value, _ := s.meta.Get(schema.Partition{Partition: id}.Key(schema.KeyTransactions))
 	saved, _ := schema.DecodeTxnCheckpoint(value)
@@ -25,6 +25,20 @@ func (s *Store) FinishedKeys() (n int) {
 // ActAsEarlierRelease leaves the metadata as release 0.7.0 does while it runs.
 func (s *Store) ActAsEarlierRelease() error {
 	b := s.meta.Batch()
+	lists := map[schema.Partition][]byte{}
+	_ = s.meta.Scan(schema.PlainKey(schema.KeyFinished), func(key, value []byte) error {
+		var id schema.Partition
+		id.Topic, id.Index = schema.SplitPartition(key)
+		encoded, err := schema.DecodeFinished(value)
+		lists[id] = append(lists[id], encoded...)
+		return err
+	})
+	for id, finished := range lists {
+		value, _ := s.meta.Get(id.Key(schema.KeyTransactions))
+		saved, _ := schema.DecodeTxnCheckpoint(value)
+		saved.Producers = append(saved.Producers, finished...)
+		b.Set(id.Key(schema.KeyTransactions), saved.Encode())
+	}
 	b.ClearPrefix(schema.PlainKey(schema.KeyFinished))
 	b.Set(schema.PlainKey(schema.KeyLastProcess), schema.Process{Boot: s.opts.BootID()}.Encode())
 	return b.Commit(kv.Durable)

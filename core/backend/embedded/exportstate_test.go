@@ -62,9 +62,6 @@ func (s *Store) State(id backend.Partition) (log, checkpoint string) {
 		t, _ := schema.DecodeTxnCheckpoint(value)
 		return fmt.Sprintf("to %d, rewind at %d", t.Next, t.Rewind.End)
 	})
-	if s.Layout() == "2" {
-		parts = append(parts, "layout 2")
-	}
 	if last, _ := s.meta.LastProcess(); last.Boot == "" && !s.cfg.Sync {
 		parts = append(parts, "no boot ID")
 	}

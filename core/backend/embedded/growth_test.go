@@ -51,8 +51,7 @@ var growthTable = []struct {
 	{"segments", 30, (*grower).addSegments, map[string][]measure{starting: loading, recovering: loading, "find a time": {bytesAllocated}}},
 	{"keys", 500, (*grower).addKeys, nil},
 	{"producers", 200, (*grower).addProducers, nil},
-	// A clean stop lists the finished producers for earlier releases.
-	{"transactions", 200, (*grower).addTransactions, map[string][]measure{stopping: everything}},
+	{"transactions", 200, (*grower).addTransactions, nil},
 	{"groups", 200, (*grower).addGroups, nil},
 	{"ACLs", 200, (*grower).addACLs, map[string][]measure{starting: loading, recovering: loading}},
 }

@@ -280,8 +280,8 @@ func TestStartWithStorageSyncTakesACrashForAPowerFailure(t *testing.T) {
 func TestOnlyAStoreThatSyncsToAVolumeUsesTheSharedLog(t *testing.T) {
 	t.Parallel()
 	onVolume(t, "without storage.sync", false, func(t *testing.T, v *volumeBox) {
-		v.halt()
-		require.Equal(t, "1", v.storedLayout())
+		put(v.box, newTopic(v.box, "t"), recordtest.Values("x"))
+		require.Empty(t, v.sharedLog())
 	})
 	onVolume(t, "in memory", true, func(t *testing.T, v *volumeBox) {
 		v.opts.Volatile = true

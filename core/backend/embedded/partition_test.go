@@ -19,7 +19,6 @@ import (
 	"github.com/iggykafka/gateway/core/record/recordtest"
 	"github.com/iggykafka/gateway/internal/replication/mirror"
 	"github.com/iggykafka/gateway/internal/storage"
-	"github.com/iggykafka/gateway/internal/test/txntest"
 )
 
 func inBothModes(t *testing.T, test func(*testing.T, *volumeBox)) {
@@ -170,15 +169,6 @@ func TestPartitionLeavesTheMetadataReserve(t *testing.T) {
 	}
 }
 
-func TestPartitionTakesNoTransactionThatOldReleasesWouldMisread(t *testing.T) {
-	inBothModes(t, func(t *testing.T, v *volumeBox) {
-		p := newTopic(v.box, "t")
-		v.fail(1, errorfs.OpFileSyncData, "meta", syscall.EIO) // of the new layout version
-		require.ErrorIs(t, txntest.Append(t, v.store, p, smallBatch("x").From(7, 0, 0)).Err, syscall.EIO)
-		require.Empty(t, v.store.SegmentFiles(p))
-	})
-}
-
 func TestPartitionRollsByTheTimeOfItsFirstBatch(t *testing.T) {
 	inBothModes(t, func(t *testing.T, v *volumeBox) {
 		p := newTopic(v.box, "t", "segment.ms", "1000")
@@ -293,28 +283,6 @@ func TestPartitionOfAMirrorNamesWhyItRefusesAWrite(t *testing.T) {
 		p := newTopic(v.box, "t", mirror.SourceConfig, "s")
 		require.ErrorIs(t, appendOne(v.store, p, smallBatch("x")).Err, backend.ErrMirror)
 		require.ErrorIs(t, v.store.RaiseEpoch(t.Context(), p, "another source", 1), backend.ErrNotMirror)
-	})
-}
-
-func TestSharedLogKeepsItsMarkWithoutStorageSync(t *testing.T) {
-	withSharedLog(t, func(t *testing.T, v *volumeBox) {
-		p := newTopic(v.box, "t")
-		put(v.box, p, smallBatch("stuck"))
-		v.fail(always, errorfs.OpCreate, p.Topic.String(), syscall.EACCES)
-		v.cfg.Sync = false
-		v.powerFailure()
-		v.powerOff()
-		require.Equal(t, "4", v.storedLayout())
-	})
-}
-
-func TestSharedLogLosesItsMarkBesideAnOfflinePartition(t *testing.T) {
-	withSharedLog(t, func(t *testing.T, v *volumeBox) {
-		p := newTopic(v.box, "t")
-		v.fail(1, errorfs.OpFileSyncData, p.Topic.String(), syscall.EIO)
-		require.ErrorIs(t, appendOne(v.store, p, largeBatch(0)).Err, backend.ErrOutcomeUnknown)
-		v.closeAfterFailedSync()
-		require.Equal(t, "1", v.storedLayout())
 	})
 }
 

@@ -96,8 +96,8 @@ func TestFinishedProducersSurviveCrashesAndEarlierReleases(t *testing.T) {
 	requireFenced(b, p, 7, 4)
 
 	b.reopen()
-	require.Equal(t, 1, b.store.ListedProducers(p))
 	require.NoError(t, b.store.ActAsEarlierRelease())
+	require.Equal(t, 1, b.store.ListedProducers(p))
 	b.kill()
 	mark(b, p, 8, 5, commitMarker)
 	checkpointAndKill()

@@ -5,6 +5,7 @@ import (
 	"math/rand/v2"
 	"os"
 	"path/filepath"
+	"strconv"
 	"sync/atomic"
 	"syscall"
 	"testing"
@@ -129,7 +130,7 @@ func TestBadArchiveLeavesNothing(t *testing.T) {
 	var newer bytes.Buffer
 	w, err := archive.NewWriter(&newer, archive.Manifest{})
 	require.NoError(t, err)
-	require.NoError(t, w.AddKey(schema.PlainKey(schema.KeyFormat), schema.EncodeLayout(format.EmbeddedLayout.Latest+1)))
+	require.NoError(t, w.AddKey(schema.PlainKey(schema.KeyFormat), []byte(strconv.Itoa(format.EmbeddedLayout.Latest+1))))
 	require.NoError(t, w.Finish())
 
 	for want, bad := range map[error][]byte{

@@ -219,7 +219,6 @@ func TestSharedLogKeepsOnlySegmentThatCannotBeStored(t *testing.T) {
 				require.NotContains(t, v.logged(), "free")
 			}
 			require.Equal(t, name != "open", v.store.Close() != nil, "Close reports a failed sync")
-			require.Equal(t, "4", v.storedLayout())
 			v.mend()
 			v.powerFailure()
 			requireLog(v.box, p, 1)
@@ -330,12 +329,11 @@ func TestSharedLogIsBounded(t *testing.T) {
 	})
 }
 
-func TestSharedLogMarksTheLayoutWhileItIsNeeded(t *testing.T) {
+func TestSharedLogExistsOnlyWhileItIsNeeded(t *testing.T) {
 	withSharedLog(t, func(t *testing.T, v *volumeBox) {
 		p := newTopic(v.box, "t", "cleanup.policy", "compact", "max.compaction.lag.ms", "100")
 		put(v.box, p, smallBatch("a"))
 		v.close()
-		require.Equal(t, "1", v.storedLayout())
 		_, err := v.fs.Stat(sharedLogDir)
 		require.Error(t, err)
 
@@ -345,14 +343,12 @@ func TestSharedLogMarksTheLayoutWhileItIsNeeded(t *testing.T) {
 		v.store.Compact()
 		put(v.box, p, smallBatch("c"))
 		v.powerOff()
-		require.Equal(t, "4", v.storedLayout())
 
 		v.cfg.Sync = false
 		v.start()
 		put(v.box, p, smallBatch("unsynced"))
 		require.Empty(t, v.sharedLog())
 		v.powerOff()
-		require.Equal(t, "2", v.storedLayout())
 		v.start()
 		require.EqualValues(t, 3, v.end(p))
 	})

@@ -107,17 +107,6 @@ func (v *volumeBox) countSyncs() *atomic.Int32 {
 	return &syncs
 }
 
-// storedLayout returns the version that an earlier release would find.
-func (v *volumeBox) storedLayout() string {
-	db, err := pebble.Open("/data/meta", &pebble.Options{FS: v.inspect(), ReadOnly: true, Logger: silent{pebble.DefaultLogger}})
-	require.NoError(v, err)
-	defer db.Close()
-	version, closer, err := db.Get([]byte("f"))
-	require.NoError(v, err)
-	defer closer.Close()
-	return string(version)
-}
-
 type silent struct{ pebble.Logger }
 
 func (silent) Infof(string, ...any) {}

@@ -203,8 +203,8 @@ func (s *Store) Close() error {
 
 // shutDown syncs and closes all files. The caller has stopped all other work.
 func (s *Store) shutDown() error {
-	needsReplay := !s.shared.Finish()
-	return errors.Join(s.checkpoints.Finish(s.topics.All(), s.opts.BootID, needsReplay), s.files.CloseAll(), s.meta.Close())
+	s.shared.Finish()
+	return errors.Join(s.checkpoints.Finish(s.topics.All(), s.opts.BootID), s.files.CloseAll(), s.meta.Close())
 }
 
 // abandon closes and unlocks whatever a failed start has opened.

@@ -47,25 +47,6 @@ func compactAll(b *box, at *clock, p backend.Partition) {
 	b.store.Compact()
 }
 
-// Only a transactional record makes the directory one that earlier releases refuse.
-func TestLayoutVersionWithTransactions(t *testing.T) {
-	t.Parallel()
-	b, at, p := newCompactBox(t, withoutSync())
-	put(b, p, pairs(at.ms(), "a=1").From(6, 0, 0))
-	_, err := b.store.GuardAppend(t.Context(), backend.TransactionalWrite{Partition: p, ProducerID: 7})
-	require.NoError(t, err)
-	b.reopen()
-	require.Equal(t, "1", b.store.Layout())
-	require.Zero(t, b.store.TransactionKeys())
-
-	transact(b, p, pairs(at.ms(), "a=2").From(7, 0, 0))
-	b.lose(0)
-	require.Equal(t, "3", b.store.Layout(), "it is on disk before the record")
-	mark(b, p, 7, 0, abortMarker)
-	compactAll(b, at, p)
-	require.Equal(t, "3", b.store.Layout(), "compaction does not lower it")
-}
-
 func TestCompactionAndTransactions(t *testing.T) {
 	t.Parallel()
 	b, at, p := newCompactBox(t, withoutSync(), "delete.retention.ms", "60000")
@@ -177,7 +158,6 @@ func TestRepairRebuildsTransactions(t *testing.T) {
 	b.close()
 	require.NoError(t, b.fs.RemoveAll("/data/meta"))
 	repair(b)
-	require.Equal(t, "3", b.store.Layout())
 	require.Equal(t, []string{"true", "true"}, committedValues(b, p))
 	require.EqualValues(t, 8, txntest.Stable(t, b.store, p).LastStable)
 }

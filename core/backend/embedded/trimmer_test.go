@@ -146,7 +146,7 @@ func TestShutdownWarnsOfRecordsInTheSharedLog(t *testing.T) {
 		put(v.box, newTopic(v.box, "t"), smallBatch("a"))
 		v.fail(always, errorfs.OpRemove, sharedLogDir, syscall.EACCES)
 		v.close()
-		require.Equal(t, 1, v.logLines("earlier releases refuse the store"))
+		require.Equal(t, 1, v.logLines("which the next start replays"))
 	})
 }
 

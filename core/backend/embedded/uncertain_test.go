@@ -65,8 +65,8 @@ func TestResentBatchIsSynced(t *testing.T) {
 // compaction fails, the files that the metadata names must still exist.
 func TestCompactionWithUncertainCommit(t *testing.T) {
 	t.Parallel()
-	// The commits raise the layout version, announce the new file, and swap it in.
-	for failing, records := range []int{4, 4, 3} {
+	// The commits announce the new file, and swap it in.
+	for failing, records := range []int{4, 3} {
 		var left atomic.Int32
 		b := boxOn(t, errorfs.Wrap(vfs.NewCrashableMem(), errorfs.InjectorFunc(func(op errorfs.Op) error {
 			if op.Kind == errorfs.OpFileSyncData && strings.Contains(op.Path, "/meta/") && left.Add(-1) == 0 {

@@ -21,9 +21,6 @@ func TestNewFileIsMarkedUntilItIsInstalled(t *testing.T) {
 		p := f.compacted("t", "a=1 | a=2")
 		out, err := f.rewriteFirst(p, func() {
 			require.Equal(t, 1, f.Keys(schema.KeyDropped))
-			layout, err := f.Meta.Get(schema.PlainKey(schema.KeyFormat))
-			require.NoError(t, err)
-			require.Equal(t, schema.EncodeLayout(schema.LayoutCompacted), layout)
 		})
 		require.NoError(t, err)
 		require.Zero(t, f.Keys(schema.KeyDropped))
@@ -33,7 +30,7 @@ func TestNewFileIsMarkedUntilItIsInstalled(t *testing.T) {
 }
 
 func TestEachStepOfAReplacementWaitsForTheSyncOfTheLast(t *testing.T) {
-	for synced, step := range []string{"layout", "marker", "swap"} {
+	for synced, step := range []string{"marker", "swap"} {
 		run(t, func(t *testing.T, f *fixture) {
 			p := f.compacted("t", "a=1 | a=2")
 			f.FailSyncs(volume.MetaDir, int64(synced))

@@ -78,10 +78,6 @@ func (s *SharedLog) restore(b *wal.Backlog) error {
 	return file.SyncData()
 }
 
-// InUse reports, after Replay, whether the log has entries or may get some. If the log is empty, InUse also removes
-// its directory.
-func (s *SharedLog) InUse() bool { return !s.log.RemoveIfEmpty() || s.Limits.LargeAppend > 0 }
-
 // Replayed returns the directory's file system as Replay would leave it, and changes nothing.
 func Replayed(dir *volume.Dir, meta *kv.DB) (*volume.FS, error) {
 	log := wal.New(dir.FS, dir.SharedLogPath(), wal.Options{WitnessDir: dir.Path})

@@ -49,10 +49,6 @@ func TestReplayRestoresAndSyncsTheSegments(t *testing.T) {
 		require.True(t, s.disk.Has("/RESERVE"))
 		require.False(t, s.disk.Has(s.Dir.Quarantine.Dir))
 		s.requireLogged("ignoring the incomplete end")
-
-		require.True(t, s.InUse(), "it may get entries")
-		s.Limits.LargeAppend = 0
-		require.False(t, s.InUse())
 	})
 }
 
@@ -76,8 +72,7 @@ func TestPartitionThatCannotBeReplayedIsOfflineAndKeepsItsEntries(t *testing.T) 
 			require.ErrorIs(t, p.Err(), syscall.EIO)
 			require.True(t, s.disk.Has(walName))
 			s.requireLogged(logged)
-			s.Limits.LargeAppend = 0
-			require.True(t, s.InUse())
+			require.False(t, s.log.RemoveIfEmpty())
 		})
 	}
 }

@@ -98,10 +98,11 @@ func TestEntriesStayUntilTheirSegmentIsSyncedOrItsFileIsGone(t *testing.T) {
 			s.requireLogged(c.logged...)
 
 			s.logs = nil
-			require.False(t, s.Finish(), name)
+			s.Finish()
 			s.requireLogged("still has records")
 			require.NoError(t, s.disk.Remove(g.Name))
-			require.True(t, s.Finish(), name)
+			s.Finish()
+			require.True(t, s.log.RemoveIfEmpty(), name)
 			s.requireLogged()
 		})
 	}

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"math"
 	"os"
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -61,10 +60,6 @@ type DB struct {
 	// to classify unreadable log entries: synced ones are damaged, and others may have been lost in
 	// a power failure. See pebblefile.SyncNote.
 	lastSynced atomic.Uint64
-	// layoutMu serializes changes of the version of the on-disk format; see changeLayout. It guards
-	// layout, which is read on first use.
-	layoutMu sync.Mutex
-	layout   layout
 	// panicked is set after a panic in Pebble, which may never release its locks.
 	panicked atomic.Bool
 	// pauses delays background work that cannot read a table.

@@ -28,7 +28,7 @@ func TestValueOfANewerReleaseIsNamed(t *testing.T) {
 	}
 	known, unknown := partition(1, 3), partition(2, 0)
 	onMeta(t, WriteUnsynced, func(t *testing.T, b *metaBox) {
-		require.NoError(t, b.RaiseLayout(schema.LayoutFirst))
+		require.NoError(t, b.SaveProcess(schema.Process{}))
 		set := func(key []byte, value string) { require.NoError(t, b.Set(key, []byte(value), Buffered)) }
 		set(schema.TopicKey(schema.KeyTopic, known.Topic), `{"name":"orders"}`)
 		set(known.NumberKey(schema.KeyIndex, 5), "\x01")
@@ -67,31 +67,24 @@ func TestValueOfANewerReleaseIsNamed(t *testing.T) {
 func TestUnreadableStoreIsNeitherEmptyNorChecked(t *testing.T) {
 	onMeta(t, WriteUnsynced, func(t *testing.T, b *metaBox) {
 		require.NoError(t, b.Set([]byte("a"), []byte("first"), Buffered))
-		require.NoError(t, b.RaiseLayout(schema.LayoutTransactions))
+		require.NoError(t, b.SaveProcess(schema.Process{}))
 		b.withUnreadableTables()
 		require.ErrorIs(t, b.checkFormats(), syscall.EIO)
 		require.ErrorIs(t, b.checkRange(nil, nil), syscall.EIO)
-		require.ErrorIs(t, b.RaiseLayout(schema.LayoutFirst), syscall.EIO)
 	})
 }
 
-func TestLastingLayoutReturnsAfterTheSharedLog(t *testing.T) {
+func TestStoreOfAnEarlierReleaseGetsTheLatestLayout(t *testing.T) {
 	onMeta(t, WriteUnsynced, func(t *testing.T, b *metaBox) {
-		// after returns the values of KeyFormat and KeyLastingLayout that the next start finds.
-		after := func(changed error) (values []string) {
-			require.NoError(t, changed)
-			require.NoError(t, b.Close())
-			b.open(WriteUnsynced)
-			for _, kind := range []byte{schema.KeyFormat, schema.KeyLastingLayout} {
-				value, err := b.Get(schema.PlainKey(kind))
-				require.NoError(t, err)
-				values = append(values, string(value))
-			}
-			return values
+		require.NoError(t, b.Set(schema.PlainKey(schema.KeyFormat), []byte("1"), Buffered))
+		require.NoError(t, b.Set(schema.PlainKey(schema.KeyLastingLayout), []byte("2"), Buffered))
+		require.NoError(t, b.SaveProcess(schema.Process{}))
+		require.NoError(t, b.Close())
+		b.open(WriteUnsynced)
+		for kind, want := range map[byte]string{schema.KeyFormat: "4", schema.KeyLastingLayout: ""} {
+			value, err := b.Get(schema.PlainKey(kind))
+			require.NoError(t, err)
+			require.Equal(t, want, string(value))
 		}
-		require.Equal(t, []string{"2", ""}, after(b.RaiseLayout(schema.LayoutCompacted)))
-		require.Equal(t, []string{"4", "2"}, after(b.MarkSharedLog(b.Batch(), true)))
-		require.Equal(t, []string{"4", "2"}, after(b.RaiseLayout(schema.LayoutFirst)))
-		require.Equal(t, []string{"2", ""}, after(b.MarkSharedLog(b.Batch(), false)))
 	})
 }

@@ -57,7 +57,7 @@ func (o Opener) Open() (*DB, error) {
 	return m, nil
 }
 
-// initialize writes the first version number of the on-disk format (layout.go) to a new store. It
+// initialize writes the layout version to a new store. It
 // does nothing for an existing store, whose version Check has already checked.
 func (o Opener) initialize(m *DB) error {
 	if v, err := m.Get(schema.PlainKey(schema.KeyFormat)); err != nil {
@@ -77,7 +77,7 @@ func (o Opener) initialize(m *DB) error {
 	}
 	err = errors.Join(err, o.Dir.FS.SyncDir(o.Dir.Path))
 	if err == nil {
-		err = m.RaiseLayout(schema.LayoutFirst)
+		err = m.Set(schema.PlainKey(schema.KeyFormat), schema.Layout(), Durable)
 	}
 	if err != nil {
 		return o.Dir.Unusable(err)

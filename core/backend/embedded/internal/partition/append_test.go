@@ -36,8 +36,6 @@ func TestAppendStampsItsBatch(t *testing.T) {
 
 		s.save()
 		require.Zero(t, s.keys(schema.KeyProducer)+s.keys(schema.KeyTransactions))
-		layout, _ := s.Meta.Get(schema.PlainKey(schema.KeyFormat))
-		require.Nil(t, layout)
 	})
 }
 
@@ -111,11 +109,9 @@ func TestOnlyItsSourceWritesToAMirror(t *testing.T) {
 	})
 }
 
-func TestTransactionRaisesTheLayoutAndEndsWithItsMarker(t *testing.T) {
+func TestTransactionEndsWithItsMarker(t *testing.T) {
 	withStore(t, func(t *testing.T, s *store) {
 		require.NoError(t, s.begin())
-		layout, _ := s.Meta.Get(schema.PlainKey(schema.KeyFormat))
-		require.Equal(t, schema.EncodeLayout(schema.LayoutTransactions), layout)
 		require.Len(t, s.p.OpenTransactions(), 1)
 
 		out, _ := s.p.AppendMarker(backend.Marker{ProducerID: -1})
@@ -134,11 +130,6 @@ func TestTransactionRaisesTheLayoutAndEndsWithItsMarker(t *testing.T) {
 		s.save()
 		require.Equal(t, 1, s.keys(schema.KeyProducer), "a marker has no sequence number")
 		require.Equal(t, 1, s.keys(schema.KeyAborted))
-	})
-	withStore(t, func(t *testing.T, s *store) {
-		s.Meta.Fail(syscall.EIO)
-		require.ErrorIs(t, s.begin(), syscall.EIO)
-		require.Zero(t, s.snapshot().Next)
 	})
 }
 

@@ -222,7 +222,7 @@ func TestReplaceDuringAnAppend(t *testing.T) {
 }
 
 func (s *store) finish() error {
-	return s.Checkpoints.Finish([]*Topic{s.topic}, func() string { return "boot" }, true)
+	return s.Checkpoints.Finish([]*Topic{s.topic}, func() string { return "boot" })
 }
 
 func (s *store) requireShutdown(synced, clean bool) {
@@ -249,13 +249,6 @@ func TestShutdownIsCleanOnlyIfAllIsSyncedAndOnline(t *testing.T) {
 	withStore(t, func(t *testing.T, s *store) {
 		s.p.Fail(syscall.EIO)
 		require.NoError(t, s.finish())
-		s.requireShutdown(false, false)
-		layout, _ := s.Meta.Get(schema.PlainKey(schema.KeyFormat))
-		require.Equal(t, schema.EncodeLayout(schema.LayoutSharedLog), layout)
-	})
-	withStore(t, func(t *testing.T, s *store) {
-		require.NoError(t, s.Meta.Set(s.p.ID().Key(schema.KeyTransactions), []byte("?"), kv.Buffered))
-		require.ErrorIs(t, s.finish(), schema.ErrBadValue)
 		s.requireShutdown(false, false)
 	})
 }

@@ -2,7 +2,6 @@ package producers
 
 import (
 	"encoding/hex"
-	"errors"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -11,14 +10,6 @@ import (
 	"github.com/iggykafka/gateway/core/backend/embedded/internal/kv"
 	"github.com/iggykafka/gateway/core/backend/embedded/internal/schema"
 )
-
-func (f *fixture) listed() []byte {
-	value, err := f.meta.Get(f.stored.id.Key(schema.KeyTransactions))
-	require.NoError(f, err)
-	saved, err := schema.DecodeTxnCheckpoint(value)
-	require.NoError(f, err)
-	return saved.Producers
-}
 
 func (f *fixture) list(producers []byte) {
 	require.NoError(f, f.meta.Set(f.stored.id.Key(schema.KeyTransactions), schema.TxnCheckpoint{Producers: producers}.Encode(), kv.Buffered))
@@ -32,28 +23,6 @@ func TestStoredFinishedProducer(t *testing.T) {
 	value, err := f.meta.Get(f.stored.id.NumberKey('z', 7))
 	require.NoError(t, err)
 	require.Equal(t, "01"+"0000000000000007"+"0003"+"00000000"+"ffffffffffffffff"+"0000000000000001", hex.EncodeToString(value))
-}
-
-func TestFinishedProducersAreListedForEarlierReleases(t *testing.T) {
-	f := newFixture(t)
-	f.commit(1, 4)
-	f.begin(4, f.guard(4))
-	f.begin(2, f.guard(2))
-	f.commit(3, 0)
-	all := f.txns.AppendProducers(nil)
-	f.save()
-	require.Len(t, f.listed(), len(all)/2)
-	f.set(schema.KeyFinished, 0, []byte{9})
-	require.NoError(t, ListFinished(f.meta))
-	require.Equal(t, all, f.listed())
-
-	f.set(schema.KeyFinished, 1, nil)
-	f.list(all[:len(all)/4])
-	require.NoError(t, ListFinished(f.meta))
-	require.Equal(t, all[:len(all)/4], f.listed(), "a list is not written twice")
-	f.list([]byte{0xff})
-	require.NoError(t, ListFinished(f.meta))
-	require.Equal(t, []byte{0xff}, f.listed(), "damage is not hidden")
 }
 
 func TestListOfAnEarlierReleaseReplacesTheKeys(t *testing.T) {
@@ -96,7 +65,6 @@ func TestConversionRejectsCorruptCheckpoints(t *testing.T) {
 	} {
 		require.NoError(t, f.meta.Set([]byte(key), value, kv.Buffered))
 		require.ErrorIs(t, AdoptFinished(f.meta, schema.Process{}), schema.ErrBadValue)
-		require.ErrorIs(t, ListFinished(f.meta), schema.ErrBadValue)
 		require.NoError(t, f.meta.Set([]byte(key), nil, kv.Buffered))
 	}
 }
@@ -115,14 +83,4 @@ func TestAdoptionIsRecordedOnlyOnceAllListsAreConverted(t *testing.T) {
 	require.NoError(t, f.meta.Set(schema.Partition{Partition: backend.Partition{Index: 1}}.Key(schema.KeyTransactions), []byte{1}, kv.Buffered))
 	require.ErrorIs(t, AdoptFinished(f.meta, schema.Process{}), schema.ErrBadValue)
 	requireNotRecorded()
-}
-
-func TestConversionEndsWithTheErrorOfAPartition(t *testing.T) {
-	f := newFixture(t)
-	f.list(nil)
-	failure := errors.New("failure")
-	require.ErrorIs(t, convert(f.meta, f.meta.Batch(), func(b *kv.Batch, _ schema.Partition, _ *schema.TxnCheckpoint) error {
-		b.Set([]byte("key"), make([]byte, conversionBatchBytes))
-		return failure
-	}), failure)
 }

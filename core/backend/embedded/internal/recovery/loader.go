@@ -94,14 +94,11 @@ func (l *Loader) LoadAll(ctx context.Context) error {
 	if err := l.Identity.BeginEpoch(l.Meta, l.Topics.All(), l.Now); err != nil {
 		return l.Dir.Unreadable(err)
 	}
-	// Record this start. If the shared log is in use, the same commit raises the layout version, which makes earlier
-	// releases refuse the store. That must happen before the log's first entry, so that a copy of the running store
-	// that has entries also has that version.
 	process := schema.Process{FinishedKeys: true, Witnesses: true}
 	if !l.unrecovered {
 		process.Boot = l.BootID()
 	}
-	if err := l.Meta.SaveProcess(process, l.Shared.InUse()); err != nil {
+	if err := l.Meta.SaveProcess(process); err != nil {
 		return err
 	}
 	l.quarantineTorn() // that commit has made the checkpoints durable

@@ -347,10 +347,8 @@ func (r *recovery) correctSegmentMetadata(b *kv.Batch) (err error) {
 			b.Delete(r.p.ID().DroppedKey(g.SegmentID))
 			b.Clear(key(schema.KeyIndex, g.Base), key(schema.KeyIndex, g.Next))
 		}
-		// Record a compacted segment that the metadata does not describe. RaiseLayout first raises
-		// the store's format version to one that allows compacted segments.
+		// Record a compacted segment that the metadata does not describe.
 		if g.Generation > 0 && !g.InMetadata {
-			err = errors.Join(err, r.Meta.RaiseLayout(schema.LayoutCompacted))
 			b.Set(key(schema.KeyCompacted, g.Base), schema.Compacted{Extent: g.Extent, Generation: g.Generation}.Encode())
 		}
 	}

@@ -124,7 +124,7 @@ func TestCompactionResumesWhereItHasEnded(t *testing.T) {
 	require.EqualValues(t, 6, f.p.Compaction.Below)
 }
 
-// A clean shutdown lists them for earlier releases, but each has a key of its own.
+// A clean shutdown of 1.0.0-rc.8 has listed them, but each has a key of its own.
 func TestFinishedProducersAreNotLoaded(t *testing.T) {
 	var index txnindex.Index
 	index.Apply(new(record.Marker{ProducerID: 7}.Batch(0)), 0)

@@ -52,10 +52,6 @@ func (r *recovery) recoverTransactions() (changed bool, _ error) {
 	if saved == nil {
 		return false, nil
 	}
-	// Raise the store's format version, so that releases without transactions refuse to open it.
-	if err := r.Meta.RaiseLayout(schema.LayoutTransactions); err != nil {
-		return false, err
-	}
 	rewind := schema.RewindPoint{End: saved.Rewind.End, From: min(saved.Rewind.From, r.offsets.Next)}
 	now := r.Now().UnixMilli()
 	// replayAll is the third case in the comment at the top of this file. r.substitute lists the

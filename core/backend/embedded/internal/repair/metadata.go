@@ -1,13 +1,11 @@
 package repair
 
 import (
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"io/fs"
 	"maps"
 	"slices"
-	"strconv"
 	"syscall"
 
 	"github.com/google/uuid"
@@ -35,9 +33,6 @@ const (
 	// newMetaDir is where a repair writes the metadata before renaming it to
 	// volume.MetaDir.
 	newMetaDir = "meta.new"
-	// lostProducerIDs is how many producer IDs a rebuild skips. The latest value of the ID counter
-	// may be lost, and after a downgrade, a release that uses it must not issue an ID twice.
-	lostProducerIDs = 1 << 32
 )
 
 // Metadata corrects or rebuilds the metadata of a store that is not open.
@@ -114,16 +109,7 @@ func (r Metadata) rebuildMeta(source string) (*volume.FS, error) {
 			delete(values, key)
 		}
 	}
-	var firstID uint64
-	if v := values[string(schema.PlainKey(schema.KeyNextProducerID))]; len(v) == 8 {
-		firstID = binary.BigEndian.Uint64(v)
-	}
-	values[string(schema.PlainKey(schema.KeyNextProducerID))] = binary.BigEndian.AppendUint64(nil, firstID+lostProducerIDs)
-	// The layout version records which on-disk features the store uses. It may be lost
-	// too, so raise it to at least the version that allows compacted segments.
-	// Recovery raises the version further if it finds transactional records.
-	layout, _ := strconv.Atoi(string(values[string(schema.PlainKey(schema.KeyFormat))]))
-	values[string(schema.PlainKey(schema.KeyFormat))] = schema.EncodeLayout(max(layout, schema.LayoutCompacted))
+	values[string(schema.PlainKey(schema.KeyFormat))] = schema.Layout()
 	// Recovery suspects a power failure if the machine has rebooted since the store was last open,
 	// and then treats zeroed sectors in a segment as the end of the log. Store the current boot ID,
 	// so that recovery instead skips such sectors as damage and keeps the records after them.

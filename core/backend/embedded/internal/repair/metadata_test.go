@@ -1,7 +1,6 @@
 package repair
 
 import (
-	"encoding/binary"
 	"fmt"
 	"math/rand/v2"
 	"slices"
@@ -108,19 +107,16 @@ func TestRebuildKeepsOnlyWhatTheFilesCannotTell(t *testing.T) {
 	d := newDamaged(t, stored)
 	require.Equal(t, keys{
 		"c": []byte("cluster"), "ugroup": []byte("state"),
-		"f": []byte("2"),
+		"f": []byte("4"),
 		"m": schema.Process{Boot: "boot", Witnesses: true}.Encode(),
-		"n": binary.BigEndian.AppendUint64(nil, 1<<32),
 	}, d.rebuilt())
 	require.Equal(t, []string{
 		"rebuild it from the entries that are intact; topics, offsets, ACLs and users may lose changes; keep the original in quarantine",
 	}, d.actions())
 }
 
-func TestRebuildLowersNeitherTheLayoutNorTheProducerIDs(t *testing.T) {
-	got := newDamaged(t, keys{"f": []byte("3"), "n": binary.BigEndian.AppendUint64(nil, 7)}).rebuilt()
-	require.Equal(t, "3", string(got["f"]))
-	require.EqualValues(t, 7+1<<32, binary.BigEndian.Uint64(got["n"]))
+func TestRebuildWritesTheLatestLayout(t *testing.T) {
+	require.Equal(t, "4", string(newDamaged(t, keys{"f": []byte("1")}).rebuilt()["f"]))
 }
 
 func TestRebuildBringsNoDeletedRecordBack(t *testing.T) {

@@ -1,7 +1,7 @@
 // Package schema defines the keys and values of the embedded store's metadata. It does no I/O.
 //
-// Every release must read what earlier ones have written, so an encoding never changes. A store that
-// uses a new one raises its layout version first.
+// Every release must read what earlier ones have written, so an encoding never changes. A new one
+// needs a new marker or a new layout version.
 package schema
 
 import (
@@ -19,9 +19,9 @@ import (
 // has the encodings of most values. A segment's "generation" counts the rewrites of its file.
 const (
 	KeyFormat         = 'f' // → version of the store's format
-	KeyLastingLayout  = 'w' // → the version to return to, while KeyFormat is LayoutSharedLog
+	KeyLastingLayout  = 'w' // reserved: earlier stores have it
 	KeyCluster        = 'c' // → cluster id
-	KeyNextProducerID = 'n' // → first producer id that releases up to 0.5.0 have not reserved
+	KeyNextProducerID = 'n' // reserved: earlier stores have it
 	KeyLastProcess    = 'm' // → Process: the last process's boot ID, and whether it shut down cleanly
 	KeyEpoch          = 'p' // → leader epoch of the last start
 	KeyTopic          = 't' // topic → Topic

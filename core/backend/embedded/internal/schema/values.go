@@ -28,8 +28,7 @@ type Topic struct {
 }
 
 // mirrorMarker prefixes the Topic of a mirror, a read-only copy of another cluster's topic.
-// Releases without mirrors would let producers and retention change the topic, and the prefix makes
-// them refuse the store. It is removed when the mirror becomes an ordinary topic.
+// The prefix is removed when the mirror becomes an ordinary topic.
 const mirrorMarker = "v2:"
 
 // Encode returns the stored value.

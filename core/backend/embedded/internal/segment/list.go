@@ -273,7 +273,7 @@ func (l *List) Checkpoint(synced bool) (c schema.Checkpoint, unsaved []Segment) 
 	}
 	// Recovery assumes that a sealed segment is entirely on disk if it begins below c.Durable, and
 	// does not check it. So if c.Durable falls inside a sealed segment, lower it to the segment's
-	// base offset. Recovery, also that of earlier releases, then checks the segment.
+	// base offset. Recovery then checks the segment.
 	if g := l.around(c.Durable); g != nil && g.Sealed && g.Holds(c.Durable) {
 		c.Durable = g.Base
 	}

@@ -22,8 +22,7 @@
 //     entries from earlier processes are durably gone.
 //  7. The groups have at most Options.MaxBytes. Appends wait for the trim instead of filling it (throttle.go).
 //     One that it cannot take nevertheless, as after a failure, syncs its own segment.
-//  8. While the log may have entries, the store's layout version makes earlier releases refuse it.
-//  9. Compaction removes a record only after trimming its copy from the log.
+//  8. Compaction removes a record only after trimming its copy from the log.
 //
 // This package keeps 1, 4 and 7, and its caller, package durability, the others.
 //
