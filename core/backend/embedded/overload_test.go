@@ -2,6 +2,7 @@ package embedded_test
 
 import (
 	"context"
+	"fmt"
 	"slices"
 	"strings"
 	"sync"
@@ -162,12 +163,11 @@ func TestHungVolumeGetsABoundedNumberOfOperations(t *testing.T) {
 		empty bool
 		limit int
 	}{
-		"writes":          {call: small, hangs: errorfs.OpFileWriteAt, limit: volume.ConcurrentWrites},
-		"creations":       {call: small, hangs: errorfs.OpCreate, empty: true, limit: volume.ConcurrentCreations},
-		"directory syncs": {call: small, hangs: errorfs.OpFileSync, empty: true, limit: volume.ConcurrentCreations},
-		"syncs":           {call: large, hangs: errorfs.OpFileSyncData, limit: volume.ConcurrentSyncs},
-		"reads":           {call: read, hangs: errorfs.OpFileReadAt, limit: volume.ConcurrentReads},
-		"searches":        {call: search, hangs: errorfs.OpFileReadAt, limit: volume.ConcurrentReads},
+		"writes":    {call: small, hangs: errorfs.OpFileWriteAt, limit: volume.ConcurrentWrites},
+		"creations": {call: small, hangs: errorfs.OpCreate, empty: true, limit: volume.ConcurrentCreations},
+		"syncs":     {call: large, hangs: errorfs.OpFileSyncData, limit: volume.ConcurrentSyncs},
+		"reads":     {call: read, hangs: errorfs.OpFileReadAt, limit: volume.ConcurrentReads},
+		"searches":  {call: search, hangs: errorfs.OpFileReadAt, limit: volume.ConcurrentReads},
 	} {
 		onVolume(t, name, true, func(t *testing.T, v *volumeBox) {
 			request := v.wideTopic(int32(test.limit) + 10)
@@ -185,6 +185,25 @@ func TestHungVolumeGetsABoundedNumberOfOperations(t *testing.T) {
 			clients.Wait()
 		})
 	}
+}
+
+func TestHungVolumeGetsABoundedNumberOfDirectorySyncs(t *testing.T) {
+	withSharedLog(t, func(t *testing.T, v *volumeBox) {
+		var partitions []backend.Partition
+		for i := range volume.ConcurrentDirSyncs + 10 {
+			partitions = append(partitions, newTopic(v.box, fmt.Sprint("t", i)))
+		}
+		blocked, resume := v.hang(func(op errorfs.Op) bool {
+			return op.Kind == errorfs.OpFileSync && strings.Contains(op.Path, "topics/") && op.Path != sharedLogDir
+		})
+		var clients sync.WaitGroup
+		for _, p := range partitions {
+			v.begin(&clients, p, smallBatch("a"))
+		}
+		assert.EqualValues(t, volume.ConcurrentDirSyncs, blocked.Load())
+		resume()
+		clients.Wait()
+	})
 }
 
 func TestLightWritersPassThoseWhoOverloadTheVolume(t *testing.T) {

@@ -8,6 +8,7 @@
 //
 //   - A write is acknowledged only after its Waiter, if it has one. So is a retry of that write.
 //   - Where syncs are promised, no segment begins before the previous one is durable.
+//   - With storage.sync, a segment's records stay hidden until its file's name is durable (names.go).
 //   - A failed sync takes its partition offline until the store has reopened (syncer.go). If a file
 //     merely cannot be opened for a sync, the partition stays online and the next sync tries again.
 //     Either way the batch is in the log, so its producer gets backend.ErrOutcomeUnknown.
@@ -44,9 +45,9 @@ type Mode interface {
 	// VisibleIsDurable reports whether every record that readers see survives a power failure. If so, a checkpoint
 	// may call the whole visible log synced.
 	VisibleIsDurable() bool
-	// Created is called after a file or a subdirectory has been created in dir, and before records are written to it.
-	// A mode that promises durability syncs dir, so that the new name survives a power failure.
-	Created(dir string) error
+	// CreatedDir is called after a topic's directory has been created in parent. A mode that promises durability
+	// starts a sync of parent, so that the new name survives a power failure.
+	CreatedDir(parent string) error
 	// SyncQueued runs the syncs that have been left to the background.
 	SyncQueued()
 	// SyncAtShutdown makes the logs durable. All other work has stopped.
@@ -56,6 +57,12 @@ type Mode interface {
 // Tracker follows the writes of one partition. The partition calls it with its write lock held, so
 // calls never overlap.
 type Tracker interface {
+	// CreatedFile is called after the file of a new segment has been created in dir, and before records are written to
+	// it. A mode that promises durability starts a sync of dir.
+	CreatedFile(dir string) error
+	// BeforeCheckpoint waits until that sync has ended, so that the metadata names no file that a power failure could
+	// still remove. If the sync has failed, the partition is offline.
+	BeforeCheckpoint()
 	// Wrote is called after a batch has been written to the last segment. It shows the batch to readers, at once or
 	// after its sync.
 	Wrote(Write)

@@ -30,6 +30,11 @@ type flusher struct {
 	dirSynced *segment.File // the last segment whose directory entry is synced
 }
 
+// CreatedFile leaves the directory to the first sync of the file.
+func (*flusher) CreatedFile(string) error { return nil }
+
+func (*flusher) BeforeCheckpoint() {}
+
 func (f *flusher) Wrote(w Write) { f.log.Show(w.File, 0, w.Extent) }
 
 func (f *flusher) Pending() Waiter {

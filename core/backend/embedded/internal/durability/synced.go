@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"sync"
+	"sync/atomic"
 
 	"golang.org/x/sync/errgroup"
 
@@ -29,11 +30,15 @@ type Synced struct {
 	guard  *disk.Guard
 	tasks  *tasks.Group
 	slots  volume.Slots // for the syncs of segments
+	names  *names
 }
 
 // NewSynced returns the mode. The syncs of segments run in background.
 func NewSynced(syncer Syncer, shared *SharedLog, guard *disk.Guard, background *tasks.Group) *Synced {
-	return &Synced{syncer: syncer, shared: shared, guard: guard, tasks: background, slots: make(volume.Slots, volume.ConcurrentSyncs)}
+	return &Synced{
+		syncer: syncer, shared: shared, guard: guard, tasks: background,
+		slots: make(volume.Slots, volume.ConcurrentSyncs), names: newNames(syncer.Dir, background),
+	}
 }
 
 // Admit implements Mode.
@@ -47,8 +52,11 @@ func (m *Synced) Track(p Log, _ Topic) Tracker { return &syncTracker{mode: m, lo
 // VisibleIsDurable implements Mode.
 func (*Synced) VisibleIsDurable() bool { return true }
 
-// Created implements Mode. A synced file is of no use if its name is lost.
-func (m *Synced) Created(dir string) error { return m.syncer.Dir.FS.SyncDir(dir) }
+// CreatedDir implements Mode. The syncs for the directory's files wait for this one.
+func (m *Synced) CreatedDir(parent string) error {
+	_, err := m.names.created(parent)
+	return err
+}
 
 // SyncQueued implements Mode. The shared log has its own background work, and there is no other.
 func (*Synced) SyncQueued() {}
@@ -78,6 +86,8 @@ type syncTracker struct {
 	// log. It is reset to 0 once that batch is known to be durable. Until then, each entry needs a mark before it
 	// (wal/marks.go).
 	unsharedEnd int64
+	// name is the sync that makes the name of the last segment's file durable. It is nil for a recovered file.
+	name atomic.Pointer[dirSync]
 
 	mu      sync.Mutex
 	running *runningSync // the fsync in flight, or nil
@@ -92,6 +102,21 @@ type runningSync struct {
 	// openErr is why the file could not be opened. It is valid once done is closed.
 	openErr error
 }
+
+func (t *syncTracker) CreatedFile(dir string) error {
+	name, err := t.mode.names.created(dir)
+	if err != nil {
+		return err
+	}
+	name.then(func(err error) { _ = t.mode.syncer.checkSync(t.log, err) })
+	t.name.Store(name)
+	return nil
+}
+
+func (t *syncTracker) BeforeCheckpoint() { t.awaitName() }
+
+// awaitName returns once the name of the last segment's file is durable, or the partition is offline.
+func (t *syncTracker) awaitName() { _ = t.name.Load().wait(context.Background()) }
 
 func (t *syncTracker) Wrote(w Write) {
 	if w.position() == 0 {
@@ -118,7 +143,17 @@ func (t *syncTracker) share(w Write) *wal.Commit {
 		return nil
 	}
 	entry := wal.Entry{Segment: inSharedLog(t.log, w.File), Position: w.position(), Data: w.Batch}
-	return shared.log.Append(entry, func() { t.log.Show(w.File, w.position(), w.Extent) })
+	return shared.log.Append(entry, func() { t.showCommitted(w) })
+}
+
+// showCommitted makes a batch visible that the shared log has committed, but not before its file's name is durable.
+// It must not wait for that, because it holds up the next commit. An offline partition shows nothing.
+func (t *syncTracker) showCommitted(w Write) {
+	if name := t.name.Load(); !name.ended() {
+		name.then(func(error) { t.log.Show(w.File, w.position(), w.Extent) })
+		return
+	}
+	t.log.Show(w.File, w.position(), w.Extent)
 }
 
 // markUnshared writes a mark, which tells the shared log how much of the segment is durable, if the next entry
@@ -240,6 +275,7 @@ func (t *syncTracker) runSync(f *segment.File, run *runningSync) {
 	if status, _ := t.log.Status(); status.Last.File == f {
 		err := syncer.Dir.Health.Watch(func() error { return syncer.syncFile(t.log, f) })
 		if err == nil {
+			t.awaitName()
 			t.showSynced(f, status.Last.Extent)
 		} else if t.log.Err() == nil { // a failed fsync would have taken the partition offline
 			run.openErr = t.mode.guard.WriteError(fmt.Errorf("sync %s: %w", t.log.ID(), err))
@@ -274,6 +310,13 @@ func (s *pendingSync) awaitSharedLog(ctx context.Context) error {
 	}
 	if err := s.commit.Wait(ctx); err != nil {
 		return err
+	}
+	if name := s.tracker.name.Load(); !name.ended() {
+		select {
+		case <-name.done: // if the sync has failed, the partition is offline, which awaitSegment reports
+		case <-ctx.Done():
+			return ctx.Err()
+		}
 	}
 	// The batch is now visible, unless the commit has failed or an earlier append is not synced.
 	s.commit = nil

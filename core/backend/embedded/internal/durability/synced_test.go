@@ -134,7 +134,7 @@ func TestRollMakesTheOldSegmentDurable(t *testing.T) {
 		require.EqualValues(t, 1, p.status().SyncedBelow)
 		require.Empty(t, s.syncs(func() { require.NoError(t, s.await(w)) }))
 		require.Equal(t, "0-0 0 topics", s.syncs(func() { require.NoError(t, p.Recovered([]segment.Segment{old})) }))
-		require.Equal(t, "topics", s.syncs(func() { require.NoError(t, s.synced.Created("/topics")) }))
+		require.Equal(t, "topics", s.syncs(func() { require.NoError(t, s.synced.CreatedDir("/topics")) }))
 
 		p.Fail(syscall.EIO)
 		require.ErrorIs(t, s.await(w), backend.ErrOutcomeUnknown)

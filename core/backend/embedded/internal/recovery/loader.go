@@ -142,9 +142,9 @@ func (l *Loader) load(ctx context.Context, last schema.Process) error {
 	if err := l.listFiles(storedFor); err != nil {
 		return err
 	}
-	if l.Meta.Failure() == nil {
+	if l.Mode.VisibleIsDurable() && l.Meta.Failure() == nil {
 		// The previous process may have created a topic's directory, and then died or failed to sync it.
-		if err := l.Mode.Created(l.Dir.Join(volume.TopicsDir)); err != nil {
+		if err := l.Dir.FS.SyncDir(l.Dir.Join(volume.TopicsDir)); err != nil {
 			return err
 		}
 	}

@@ -146,7 +146,7 @@ func (c *Cache) openFile(name string, write bool) (volume.File, error) {
 	return c.fs.Open(name)
 }
 
-// WhileCreating waits for a slot, and then calls create, which makes a file or directory and syncs its name.
+// WhileCreating waits for a slot, and then calls create, which makes a file or directory.
 func (c *Cache) WhileCreating(create func() error) error {
 	c.creations.Take()
 	defer c.creations.Release()

@@ -7,8 +7,10 @@ package volume
 const (
 	// ConcurrentWrites limits the appends to segments, which normally only reach the page cache.
 	ConcurrentWrites = 16
-	// ConcurrentCreations limits the new segments. Each has its file and a directory open.
+	// ConcurrentCreations limits the segments that are being created.
 	ConcurrentCreations = 16
+	// ConcurrentDirSyncs limits the syncs of the directories of new segments.
+	ConcurrentDirSyncs = 16
 	// ConcurrentReads limits the reads of segments.
 	ConcurrentReads = 48
 	// ConcurrentMetadataReads limits the blocks that the metadata store loads.

@@ -11,7 +11,7 @@
 //  1. An entry is committed only after a successful sync of those very bytes, and of their file's
 //     name. A file gets nothing more after a failed write or sync, because a later sync proves nothing.
 //  2. A batch is acknowledged and shown once it and all earlier bytes of its segment are committed
-//     here, or synced there. A checkpoint covers no more than that.
+//     here, or synced there, and the segment's name is durable. A checkpoint covers no more than that.
 //  3. An entry stays until its segment has been synced, or its file is gone. Being readable proves
 //     nothing, so the entry is first written again, unless the sync goes through the descriptor that
 //     wrote it: the kernel may forget a failed write of a file that nobody has open.
