@@ -110,7 +110,7 @@ func Open(dir string, fs *volume.FS, how Access, log *zap.Logger, freeSpace func
 	m := &DB{log: log, sync: how == WriteSynced, volatile: how == Volatile, readOnly: how == ReadOnly,
 		cache: pebble.NewCache(MemTable + blockCache)}
 	m.disk = newFailStopFS(fs, m.Fail, freeSpace)
-	m.fs = &walFS{FS: m.disk}
+	m.fs = &walFS{FS: m.disk, writesZeros: m.sync}
 	m.pauses = pauseFS{FS: m.fs, closing: make(chan struct{}), stacksKnown: linksTestedPebble()}
 	if !m.pauses.stacksKnown && (how == WriteUnsynced || how == WriteSynced) {
 		log.Info("this program was not built with the tested version of Pebble: while the disk fails, the metadata store may respond slowly",

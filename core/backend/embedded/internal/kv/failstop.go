@@ -183,6 +183,14 @@ func (f *failStopFile) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
+// WriteAt writes only the zeros of a walFile. The log works without them, so an error does not detach the file system.
+func (f *failStopFile) WriteAt(p []byte, offset int64) (int, error) {
+	if f.fs.detached.Load() {
+		return 0, ErrDetached
+	}
+	return f.File.WriteAt(p, offset)
+}
+
 func (f *failStopFile) Sync() error { return f.sync(f.File.Sync) }
 
 func (f *failStopFile) SyncData() error { return f.sync(f.File.SyncData) }

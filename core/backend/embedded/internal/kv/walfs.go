@@ -17,6 +17,8 @@ import (
 // power failure. Other files are synced as usual.
 type walFS struct {
 	vfs.FS
+	// writesZeros is set if most commits are synced; see walFile.addZeros.
+	writesZeros bool
 	// durableCommits counts the in-flight commits that must reach the disk. While it is
 	// above zero, no fsync is skipped.
 	durableCommits atomic.Int32
@@ -80,7 +82,14 @@ func (fs *walFS) wrap(name string, f vfs.File, err error) (vfs.File, error) {
 		return f, err
 	}
 	fs.logCreated()
-	return &walFile{File: f, fs: fs}, nil
+	log := &walFile{File: f, fs: fs}
+	if !fs.writesZeros {
+		return log, nil
+	}
+	if info, err := f.Stat(); err == nil {
+		log.length = info.Size() // a reused log has its old length
+	}
+	return log, nil
 }
 
 // walFile is a write-ahead log. dirty is set while it has writes that have not been synced.
@@ -88,11 +97,29 @@ type walFile struct {
 	vfs.File
 	fs    *walFS
 	dirty atomic.Bool
+	// written is the position of the next write, and length that of the file's end. Pebble's writes never overlap.
+	written, length int64
 }
 
 func (f *walFile) Write(p []byte) (int, error) {
 	f.dirty.Store(true)
-	return f.File.Write(p)
+	n, err := f.File.Write(p)
+	f.written += int64(n)
+	if err == nil && f.fs.writesZeros && f.written > f.length {
+		f.addZeros()
+	}
+	return n, err
+}
+
+// zeros is what a log grows by.
+var zeros [128 << 10]byte
+
+// addZeros extends a log that has grown with zeros, for the next commits to overwrite. The sync of a file that has
+// grown also waits for the file system's journal, which doubles its time. Pebble avoids that by reusing its logs, but
+// only once it has filled two of them since it was opened.
+func (f *walFile) addZeros() {
+	n, _ := f.File.WriteAt(zeros[:], f.written) // the log works without them
+	f.length = f.written + int64(n)
 }
 
 func (f *walFile) Sync() error { return f.sync(f.File.Sync) }

@@ -36,6 +36,37 @@ func TestLogIsSyncedOnlyForDurableCommitsAndOnClose(t *testing.T) {
 	}
 }
 
+func TestSyncedLogGrowsByZerosThatCommitsOverwrite(t *testing.T) {
+	disk := disktest.New()
+	files := &walFS{FS: disk, writesZeros: true}
+	length := func(name string) int {
+		info, err := disk.Stat(name)
+		require.NoError(t, err)
+		return int(info.Size())
+	}
+	write := func(log vfs.File, size int) {
+		_, err := log.Write(make([]byte, size))
+		require.NoError(t, err)
+	}
+	log := disktest.CreateWith(t, files, "1.log", "a")
+	require.Equal(t, 1+len(zeros), length("1.log"))
+	write(log, len(zeros))
+	require.Equal(t, 1+len(zeros), length("1.log"))
+	write(log, 1)
+	require.Equal(t, 2+2*len(zeros), length("1.log"))
+	require.NoError(t, log.Close())
+
+	disk.Take(errorfs.OpFileWriteAt)
+	log, err := files.ReuseForWrite("1.log", "2.log", vfs.WriteCategoryUnspecified)
+	require.NoError(t, err)
+	write(log, 1)
+	require.Zero(t, disk.Take(errorfs.OpFileWriteAt), "a reused log needs none")
+
+	disk.Fail(errorfs.OpFileWriteAt, ".log", syscall.ENOSPC)
+	write(disktest.CreateWith(t, files, "3.log", "a"), 1) // a log works without them
+	require.NotZero(t, disk.Take(errorfs.OpFileWriteAt))
+}
+
 func TestOnlyLogsWaitForTheirRemoval(t *testing.T) {
 	disk := disktest.New()
 	files := &walFS{FS: disk}
