@@ -13,7 +13,9 @@ import (
 
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/backend/embedded"
+	"github.com/iggykafka/gateway/core/backend/embedded/internal/volume"
 	"github.com/iggykafka/gateway/core/record/recordtest"
+	"github.com/iggykafka/gateway/internal/util/memdisk"
 )
 
 func boxOn(t testing.TB, files vfs.FS) *box {
@@ -30,6 +32,25 @@ func committed(b *box, p backend.Partition) int64 {
 	got, err := b.store.FetchOffsets(b.Context(), "g", nil)
 	require.NoError(b, err)
 	return got[p].Offset
+}
+
+// The shared log has a second copy of each small batch until its next trim.
+func TestSharedLogLeavesASmallDiskToTheRecords(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		const aboveReserve = 32 << 20
+		cfg := withoutSync()
+		cfg.Dir, cfg.Sync = "/data", true
+		b := newBox(t, memdisk.New(volume.MetadataReserve+aboveReserve), cfg)
+		p, batch := newTopic(b, "t"), recordtest.Values(strings.Repeat("x", 50_000))
+		batch.MaxTimestamp = time.Now().UnixMilli()
+		stored := 0
+		for appendOne(b.store, p, batch).Err == nil {
+			stored += 50_000
+			synctest.Wait() // lets a trim run
+		}
+		require.Greater(t, stored, aboveReserve*9/10)
+	})
 }
 
 // A burst stops at the reserve, commits go on inside it, and lowering the

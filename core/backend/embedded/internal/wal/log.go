@@ -296,6 +296,13 @@ func (l *Log) seal() {
 	}
 }
 
+// Size returns the bytes of the entries that no Trim has dropped yet.
+func (l *Log) Size() int64 {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.size
+}
+
 // Holds reports whether the log may have an entry of one of the segments.
 func (l *Log) Holds(segments ...Segment) bool {
 	l.writing.Lock()
