@@ -76,8 +76,7 @@ func Around[T any, R kmsg.Response, Q handler.Req[T, R]](
 }
 
 // AroundAll is [Around] for every API. That includes ApiVersions and the SASL APIs, which
-// clients use before they have authenticated, so fn sees SASL credentials. dispatch.Wrap is the
-// untyped form, and runs inside all middleware.
+// clients use before they have authenticated, so fn sees SASL credentials.
 func AroundAll(
 	fn func(ctx context.Context, call handler.Call, req kmsg.Request, next Next[kmsg.Response]) (kmsg.Response, error),
 ) Middleware {

@@ -37,7 +37,7 @@ var validName = regexp.MustCompile(`^[a-z][a-z0-9_]*$`)
 //   - Code around or in place of Produce turns off overlapping requests. To keep them, return
 //     handler.Overlapping(h) if handler.Overlaps(original), or give a plugin the part plugin.Concurrent.
 //   - Code around or in place of Produce turns off imports, which migrate --offsets same needs. To keep them,
-//     list handler.Replacement, dispatch.Middleware or the plugin's name in mirror.exempt_plugins.
+//     list handler.Replacement or the plugin's name in mirror.exempt_plugins.
 //
 // A plugin's name and its parts ShareGroups and Concurrent apply to its middleware and filters, but not to a
 // replacement that it provides. Your own Produce handler, added after gateway.Without, counts as a
@@ -56,7 +56,7 @@ type Capability int
 // a connection are in flight, and a backend decorator gets concurrent reads and appends. With storage.sync,
 // those can come from more than five small requests, unless something also wraps Produce.
 //
-// The built-in plugins and backends opt in. A handler or dispatch.Middleware does so with handler.Overlapping,
+// The built-in plugins and backends opt in. A handler does so with handler.Overlapping,
 // and a backend with backend.Concurrent. A type that embeds one of them does not inherit that. kafka-gateway
 // apis names whatever has not opted in.
 const Concurrent Capability = 1

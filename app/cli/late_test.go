@@ -39,7 +39,7 @@ func TestCoordinatorIsNotThereYet(t *testing.T) {
 	finder := &late{}
 	finder.refusals.Store(8) // more than the client tries by itself
 	addr := gatewaytest.Start(t, fx.Provide(func(node *settings.Node) handler.Replacement {
-		finder.Handler = findcoordinator.NewHandler(findcoordinator.Params{Node: node})
+		finder.Handler = findcoordinator.New(findcoordinator.Params{Node: node})
 		return handler.Replacement{Handler: finder}
 	}))
 	_, err := execute(t, "topics", "create", "orders", "-p", "1", "--bootstrap", addr)

@@ -12,7 +12,7 @@
 // What the dispatcher needs to know about an API is in its handler's Spec,
 // collected once into a [Table]. The main exception is roles.go. For handlers that
 // declare no role, it lists which gateway of a cluster serves their API. Concerns
-// that all APIs share, such as panics, metrics, the memory budget and [Middleware],
+// that all APIs share, such as panics, metrics, the memory budget and middleware,
 // are each handled in one place around the handler call.
 //
 // # Errors

@@ -1,6 +1,0 @@
-package health
-
-// Healthier is the former name of [Checker].
-//
-// Deprecated: Use [Checker].
-type Healthier = Checker

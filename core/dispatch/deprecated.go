@@ -1,6 +1,0 @@
-package dispatch
-
-// Answer is the former name of [Response].
-//
-// Deprecated: Use [Response].
-type Answer = Response
