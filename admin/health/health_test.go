@@ -46,7 +46,7 @@ func ask(h http.Handler) (int, string) {
 // open is a store that is open; moody ones say more of their health.
 type open struct{ backend.Backend }
 
-func (open) ClusterID(context.Context) (string, error) { return "abc", nil }
+func (open) Healthy(context.Context) error { return nil }
 
 type moody struct {
 	open

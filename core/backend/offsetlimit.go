@@ -2,10 +2,10 @@ package backend
 
 import "context"
 
-// OffsetLimit is an optional capability of a backend whose CommitOffsets can return
-// ErrTooLarge. A transaction's offsets are stored only after the transaction has committed,
-// when it is too late to report an error to the client. The limit must therefore be checked
-// when the offsets are added to the transaction.
+// OffsetLimit matters for a backend whose CommitOffsets can return ErrTooLarge. A transaction's
+// offsets are stored only after the transaction has committed, when it is too late to report an
+// error to the client. The limit must therefore be checked when the offsets are added to the
+// transaction.
 type OffsetLimit interface {
 	// AdmitOffsets returns ErrTooLarge if CommitOffsets would return it for these commits.
 	// It stores nothing. If it returns nil, a later CommitOffsets with a context from

@@ -9,10 +9,6 @@ type Reassigner interface {
 	// ErrOutcomeUnknown the partitions may still move. errors.ErrUnsupported means that the
 	// controller cannot do it.
 	Reassign(ctx context.Context, leaders map[Partition]int32) error
-}
-
-// Unassigner is the optional capability to undo a [Reassigner]'s assignments.
-type Unassigner interface {
 	// Unassign lets the controller choose the leaders of partitions again, and returns those that
 	// had an assignment. It does not wait for moves. Its errors are those of Reassign.
 	Unassign(ctx context.Context, partitions []Partition) (removed []Partition, _ error)

@@ -7,12 +7,16 @@ import (
 )
 
 // Replication is the optional capability of a backend that stores partitions on a storage
-// cluster. Every node stores every partition, unless the backend also implements
-// [TopicReplication]. Kafka clients see only gateways as brokers, never these nodes.
+// cluster. CreateTopic gets a topic's number of nodes from [RequestedReplicationFactor]. Kafka
+// clients see only gateways as brokers, never these nodes.
 type Replication interface {
 	// StorageNodes returns the last known state of the nodes. It returns no nodes before
 	// startup, or if the storage is not a cluster. It does no I/O.
 	StorageNodes() StorageNodes
+	// ReplicationFactor returns the number of nodes that store each partition of a topic,
+	// or 0 for an unknown topic. perTopic is false if the storage in use does not support
+	// per-topic replication factors. ReplicationFactor does no I/O.
+	ReplicationFactor(topic uuid.UUID) (factor int16, perTopic bool)
 }
 
 // StorageNode is a node of a storage cluster.
@@ -73,20 +77,11 @@ func (nodes StorageNodes) HasQuorum() bool {
 	return false
 }
 
-// TopicReplication is the optional capability to store a topic on a subset of a storage
-// cluster's nodes. CreateTopic gets the number of nodes from [RequestedReplicationFactor].
-type TopicReplication interface {
-	// ReplicationFactor returns the number of nodes that store each partition of a topic,
-	// or 0 for an unknown topic. perTopic is false if the storage in use does not support
-	// per-topic replication factors. ReplicationFactor does no I/O.
-	ReplicationFactor(topic uuid.UUID) (factor int16, perTopic bool)
-}
-
 // ReplicasOf returns a function that gives the length of a topic's replica list in
-// responses. The length is the factor that b's [TopicReplication] reports, or 1 if it
+// responses. The length is the factor that b's [Replication] reports, or 1 if it
 // reports none or b does not have that capability. b may be any value that [As] accepts.
 func ReplicasOf(b any) func(topic uuid.UUID) int {
-	r, ok := As[TopicReplication](b)
+	r, ok := As[Replication](b)
 	return func(topic uuid.UUID) int {
 		if !ok {
 			return 1

@@ -16,7 +16,7 @@ var (
 	ErrCoordinatorFenced = errors.New("transaction coordinator fenced")
 )
 
-// Transactions is the optional capability to store transactions (KIP-98, KIP-890).
+// Transactions stores transactions (KIP-98, KIP-890).
 // Its conformance tests are part of backendtest.Conform.
 //
 // Records still pass through Logs.Append and Logs.Read, so a [Wrapper] sees them all.

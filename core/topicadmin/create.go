@@ -189,7 +189,7 @@ func (c *Creator) assignment(t *kmsg.CreateTopicsRequestTopic) Fault {
 // ReplicationFactor returns the replication factor to report for a new topic. With validate_only, the backend does not
 // know the topic, so the result is the factor that the topic would get.
 func (c *Creator) ReplicationFactor(topic uuid.UUID, requested int16) int16 {
-	if r, ok := backend.As[backend.TopicReplication](c.topics); ok {
+	if r, ok := backend.As[backend.Replication](c.topics); ok {
 		switch actual, perTopic := r.ReplicationFactor(topic); {
 		case actual > 0:
 			return actual

@@ -24,7 +24,7 @@ func Fuzz(f *testing.F)        { handlertest.Fuzz(f, New(nil)) }
 
 func open(t testing.TB) (handler.Handler, *admintest.Logs) {
 	s := admintest.NewLogs(t)
-	return New(s), s
+	return New(s.Backend()), s
 }
 
 func TestAnything(t *testing.T)  { admintest.Anything(t, open) }
@@ -77,7 +77,7 @@ func TestTimeRunsOut(t *testing.T) {
 			require.NoError(t, err)
 		}
 		var begun atomic.Int32
-		slow := New(slowStore{s, &begun})
+		slow := New(slowStore{s.Backend(), &begun})
 		req := request(0, "a", "b")
 		req.TimeoutMillis = 1
 		resp, err := slow.Handle(t.Context(), handler.Call{}, req)
@@ -91,7 +91,7 @@ func TestTimeRunsOut(t *testing.T) {
 
 // slowStore blocks until the request's timeout.
 type slowStore struct {
-	Store
+	backend.Backend
 	begun *atomic.Int32
 }
 

@@ -23,7 +23,7 @@ func Fuzz(f *testing.F)        { handlertest.Fuzz(f, New(nil)) }
 
 func open(t testing.TB) (handler.Handler, *admintest.Logs) {
 	s := admintest.NewLogs(t)
-	return New(s), s
+	return New(s.Backend()), s
 }
 
 func TestAnything(t *testing.T)  { admintest.Anything(t, open) }

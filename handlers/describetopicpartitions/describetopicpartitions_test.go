@@ -20,7 +20,7 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 func open(t testing.TB) (handler.Handler, *admintest.Topics) {
 	s := admintest.New(t)
-	return New(s, admintest.Node(), settings.Describe{PartitionsMax: 5}), s
+	return New(s.Backend(), admintest.Node(), settings.Describe{PartitionsMax: 5}), s
 }
 
 func TestConform(t *testing.T)   { admintest.Conform(t, open) }
@@ -36,7 +36,7 @@ func TestPages(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(rt *rapid.T) {
 		s := admintest.New(t)
-		h := New(s, admintest.Node(), settings.Describe{PartitionsMax: rapid.Int32Range(1, 7).Draw(rt, "max")})
+		h := New(s.Backend(), admintest.Node(), settings.Describe{PartitionsMax: rapid.Int32Range(1, 7).Draw(rt, "max")})
 		var want []string
 		counts := rapid.SliceOfN(rapid.Int32Range(1, 9), 0, 6).Draw(rt, "partitions")
 		req := kmsg.NewPtrDescribeTopicPartitionsRequest()

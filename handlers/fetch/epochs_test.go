@@ -6,15 +6,10 @@ import (
 	"github.com/google/uuid"
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kerr"
-
-	"github.com/iggykafka/gateway/core/backend"
 )
 
 // truncating is a store whose epoch rises when its logs are accessed.
-type truncating struct {
-	*fake
-	backend.LeaderEpochs
-}
+type truncating struct{ *fake }
 
 func (s truncating) LeaderEpoch(uuid.UUID) int32 { return int32(min(s.looks, 1)) }
 

@@ -40,6 +40,7 @@ type partitionLog struct {
 // store returns a fake with topics of two empty partitions each.
 func store(topics ...string) *fake {
 	f := &fake{topics: map[string]uuid.UUID{}, logs: map[backend.Partition]*partitionLog{}, watched: make(chan struct{}, 100)}
+	f.Backend = backend.Complete(struct{ backend.Basic }{f})
 	for _, name := range topics {
 		id := uuid.NewSHA1(uuid.NameSpaceOID, []byte(name))
 		f.topics[name] = id
@@ -131,6 +132,15 @@ func (f *fake) Available(_ context.Context, p backend.Partition, offset, most in
 	return min(int64(len(b)), most), bounds, err
 }
 
+func (f *fake) Bounds(_ context.Context, p backend.Partition) (backend.Bounds, error) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if l := f.logs[p]; l != nil {
+		return l.bounds, nil
+	}
+	return backend.Bounds{}, backend.ErrUnknownPartition
+}
+
 func (f *fake) Watch(ps []backend.Partition) (<-chan struct{}, func()) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -201,12 +211,12 @@ func parts(t testing.TB, resp *kmsg.FetchResponse) []got {
 
 var limits = settings.Fetch{MaxBytes: 57671680, MaxWait: 300e9}
 
-func answer(t testing.TB, s fetch.Store, req *kmsg.FetchRequest) *kmsg.FetchResponse {
+func answer(t testing.TB, s backend.Backend, req *kmsg.FetchRequest) *kmsg.FetchResponse {
 	t.Helper()
 	return answerTo(t, context.Background(), handler.Call{}, s, req)
 }
 
-func answerTo(t testing.TB, ctx context.Context, call handler.Call, s fetch.Store, req *kmsg.FetchRequest) *kmsg.FetchResponse {
+func answerTo(t testing.TB, ctx context.Context, call handler.Call, s backend.Backend, req *kmsg.FetchRequest) *kmsg.FetchResponse {
 	t.Helper()
 	resp, err := fetch.New(s, limits).Handle(ctx, call, req)
 	require.NoError(t, err)

@@ -198,7 +198,6 @@ func TestACLChangesWithManyTopics(t *testing.T) {
 
 type risingEpoch struct {
 	backend.Backend
-	backend.LeaderEpochs
 	epoch atomic.Int32
 }
 

@@ -72,7 +72,7 @@ func request(version int16, asks ...ask) *kmsg.ListOffsetsRequest {
 }
 
 // answers lists the partitions of a response: topic, index, code, timestamp, offset, leader epoch.
-func answers(t *testing.T, s listoffsets.Store, req *kmsg.ListOffsetsRequest) []string {
+func answers(t *testing.T, s backend.Backend, req *kmsg.ListOffsetsRequest) []string {
 	t.Helper()
 	resp, err := listoffsets.New(s).Handle(context.Background(), handler.Call{}, req)
 	require.NoError(t, err)
@@ -183,7 +183,7 @@ func TestFailingBackend(t *testing.T) {
 		backend.ErrUnavailable: 6, backend.ErrOutcomeUnknown: 7, backend.ErrStorage: 56, errors.New("odd"): -1,
 	} {
 		failing := backendtest.Failing(nil, err)
-		for _, store := range []listoffsets.Store{failing, halfFailing{failing, a}} {
+		for _, store := range []backend.Backend{failing, halfFailing{failing, a}} {
 			for version := int16(1); version <= 11; version++ {
 				for _, timestamp := range []int64{0, -1, -2} {
 					require.Equal(t, []string{fmt.Sprintf("a0 %d -1 -1 -1", code)},

@@ -33,7 +33,7 @@ type slowTopics struct {
 func newSlowTopics(t *testing.T) *slowTopics {
 	core, logs := observer.New(zap.WarnLevel)
 	s := &slowTopics{logs: logs, Topics: admintest.New(t), release: make(chan struct{}), background: tasks.New()}
-	s.handler = newHandler(s, cluster.New(s.Topics, admintest.Node()), defaults, nil, newCreator(s, s.background, zap.New(core)))
+	s.handler = newHandler(s.Backend(), cluster.New(s.Topics, admintest.Node()), defaults, nil, newCreator(s, s.background, zap.New(core)))
 	t.Cleanup(s.background.Stop)
 	return s
 }

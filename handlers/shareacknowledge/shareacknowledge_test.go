@@ -16,7 +16,7 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-func open(e sharetest.Env) handler.Handler { return newHandler(e.Service, e.Topics) }
+func open(e sharetest.Env) handler.Handler { return newHandler(e.Service, e.Store) }
 
 func TestConform(t *testing.T) { handlertest.Conform(t, open(sharetest.Env{})) }
 func TestReadme(t *testing.T)  { handlertest.Readme(t, open(sharetest.Env{}), "README.md") }

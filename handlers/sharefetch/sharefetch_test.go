@@ -19,7 +19,7 @@ import (
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 func open(e sharetest.Env) handler.Handler {
-	return newHandler(e.Service, e.Topics, settings.Fetch{MaxBytes: 1 << 20})
+	return newHandler(e.Service, e.Store, settings.Fetch{MaxBytes: 1 << 20})
 }
 
 func TestConform(t *testing.T) { handlertest.Conform(t, open(sharetest.Env{})) }

@@ -18,9 +18,11 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-func TestConform(t *testing.T) { handlertest.Conform(t, writetxnmarkers.New(nil)) }
-func TestReadme(t *testing.T)  { handlertest.Readme(t, writetxnmarkers.New(nil), "README.md") }
-func Fuzz(f *testing.F)        { handlertest.Fuzz(f, writetxnmarkers.New(nil)) }
+var withoutStore = backend.Complete(nil)
+
+func TestConform(t *testing.T) { handlertest.Conform(t, writetxnmarkers.New(withoutStore)) }
+func TestReadme(t *testing.T)  { handlertest.Readme(t, writetxnmarkers.New(withoutStore), "README.md") }
+func Fuzz(f *testing.F)        { handlertest.Fuzz(f, writetxnmarkers.New(withoutStore)) }
 
 func TestScenarios(t *testing.T) {
 	handlertest.Scenarios(t, "testdata", func(t *testing.T) handlertest.Env {
@@ -40,7 +42,7 @@ func request() *kmsg.WriteTxnMarkersRequest {
 func TestBackendWithoutTransactions(t *testing.T) {
 	s := embeddedtest.Open(t)
 	require.False(t, writetxnmarkers.New(s).Spec().Hidden)
-	h := writetxnmarkers.New(struct{ backend.Backend }{s})
+	h := writetxnmarkers.New(backend.Complete(struct{ backend.Basic }{s}))
 	require.True(t, h.Spec().Hidden)
 	resp, err := h.Handle(t.Context(), handler.Call{}, request())
 	require.NoError(t, err)

@@ -21,6 +21,7 @@ type Setup struct {
 	Crash func() backend.Backend
 	// Backup copies the data, and returns the backend with which the test continues. restore stops the backend, and
 	// returns a new one on that copy. It may be called more than once. Each returned backend replaces Backend.
+	// It tests that a restore raises the leader epoch, so leave it nil for a store without backend.LeaderEpochs.
 	Backup func() (running backend.Backend, restore func() backend.Backend)
 	// Retain applies retention now, instead of at its next scheduled run.
 	Retain func()

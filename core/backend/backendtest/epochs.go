@@ -7,26 +7,17 @@ import (
 	"github.com/iggykafka/gateway/core/record/recordtest"
 )
 
-// epochs returns the backend's optional leader epochs, or skips the test.
-func (h *harness) epochs() backend.LeaderEpochs {
-	epochs, ok := backend.As[backend.LeaderEpochs](h.Backend)
-	if !ok {
-		h.Skip("this backend has no leader epochs")
-	}
-	return epochs
-}
-
 // leaderEpoch returns a partition's epoch, which is its topic's unless several gateways are active.
 func (h *harness) leaderEpoch(p backend.Partition) int32 {
 	if gateways, ok := backend.As[backend.Gateways](h.Backend); ok {
 		return gateways.Leader(p).Epoch
 	}
-	return h.epochs().LeaderEpoch(p.Topic)
+	return h.Backend.LeaderEpoch(p.Topic)
 }
 
 func (h *harness) epochEnd(p backend.Partition, epoch int32) backend.EpochEnd {
 	h.Helper()
-	end, err := h.epochs().EpochEnd(h.Context(), p, epoch)
+	end, err := h.Backend.EpochEnd(h.Context(), p, epoch)
 	require.NoError(h, err)
 	return end
 }
@@ -38,7 +29,7 @@ func (h *harness) requireEpochs(p backend.Partition, byOffset []int32) {
 	bounds, current := h.bounds(p), h.leaderEpoch(p)
 	require.EqualValues(h, len(byOffset), bounds.End)
 	for offset := bounds.Start; offset < bounds.End; offset++ {
-		epoch, err := h.epochs().EpochAt(h.Context(), p, offset)
+		epoch, err := h.Backend.EpochAt(h.Context(), p, offset)
 		require.NoError(h, err)
 		require.Equal(h, byOffset[offset], epoch, "EpochAt(%d)", offset)
 		read, _, err := h.Backend.Read(h.Context(), backend.Read{Partition: p, Offset: offset, MaxBytes: 1 << 20})
@@ -48,7 +39,7 @@ func (h *harness) requireEpochs(p backend.Partition, byOffset []int32) {
 			require.Equal(h, byOffset[b.LastOffset()], b.LeaderEpoch, "the batch up to offset %d", b.LastOffset())
 		}
 	}
-	epoch, err := h.epochs().EpochAt(h.Context(), p, bounds.End)
+	epoch, err := h.Backend.EpochAt(h.Context(), p, bounds.End)
 	require.NoError(h, err)
 	require.Equal(h, current, epoch, "EpochAt of the log end")
 	require.Equal(h, backend.EpochEnd{Epoch: current, Offset: bounds.End}, h.epochEnd(p, current))
@@ -70,7 +61,7 @@ func (h *harness) requireEpochs(p backend.Partition, byOffset []int32) {
 
 // storeInEpoch appends batches of two records, and adds their epoch to byOffset.
 func (h *harness) storeInEpoch(p backend.Partition, batches int, byOffset []int32) []int32 {
-	epoch := h.epochs().LeaderEpoch(p.Topic)
+	epoch := h.Backend.LeaderEpoch(p.Topic)
 	for range batches {
 		h.store(p, recordtest.Values("a", "b"))
 		byOffset = append(byOffset, epoch, epoch)
@@ -80,12 +71,12 @@ func (h *harness) storeInEpoch(p backend.Partition, batches int, byOffset []int3
 
 func freshEpoch(h *harness) {
 	p := h.log("t")
-	require.Zero(h, h.epochs().LeaderEpoch(p.Topic))
+	require.Zero(h, h.Backend.LeaderEpoch(p.Topic))
 	h.requireEpochs(p, nil)
 	h.requireEpochs(p, h.storeInEpoch(p, 2, nil))
-	_, err := h.epochs().EpochAt(h.Context(), p, 5)
+	_, err := h.Backend.EpochAt(h.Context(), p, 5)
 	require.ErrorIs(h, err, backend.ErrOffsetOutOfRange)
-	_, err = h.epochs().EpochEnd(h.Context(), backend.Partition{Topic: p.Topic, Index: 1}, 0)
+	_, err = h.Backend.EpochEnd(h.Context(), backend.Partition{Topic: p.Topic, Index: 1}, 0)
 	require.ErrorIs(h, err, backend.ErrUnknownPartition)
 	if h.Reopen != nil {
 		h.Backend = h.Reopen()
@@ -104,9 +95,9 @@ func epochHistory(h *harness) {
 		if again == nil {
 			continue
 		}
-		before := h.epochs().LeaderEpoch(p.Topic)
+		before := h.Backend.LeaderEpoch(p.Topic)
 		h.Backend = again()
-		require.GreaterOrEqual(h, h.epochs().LeaderEpoch(p.Topic), before)
+		require.GreaterOrEqual(h, h.Backend.LeaderEpoch(p.Topic), before)
 		h.requireEpochs(p, byOffset)
 		byOffset = h.storeInEpoch(p, batches, byOffset)
 	}
@@ -131,10 +122,10 @@ func epochAfterRestore(h *harness) {
 		h.storeInEpoch(p, 1, nil)
 		h.Backend = h.Reopen()
 		h.storeInEpoch(p, 1, nil)
-		seen := h.epochs().LeaderEpoch(p.Topic)
+		seen := h.Backend.LeaderEpoch(p.Topic)
 
 		h.Backend = restore()
-		require.Greater(h, h.epochs().LeaderEpoch(p.Topic), seen)
+		require.Greater(h, h.Backend.LeaderEpoch(p.Topic), seen)
 		h.requireEpochs(p, h.storeInEpoch(p, 5, saved))
 		require.Equal(h, backend.EpochEnd{Offset: 4}, h.epochEnd(p, seen), "where a consumer of the lost records goes back to")
 	}

@@ -138,10 +138,10 @@ func mirrorRefusesOtherWrites(h *harness) {
 	require.ErrorIs(h, h.append(p, from(0, 0, 0, 1)).Err, backend.ErrMirror)
 	_, err := h.Backend.DeleteRecords(h.Context(), p, 1)
 	require.ErrorIs(h, err, backend.ErrMirror)
-	if txns, ok := backend.As[backend.Transactions](h.Backend); ok {
-		_, err := txns.GuardAppend(h.Context(), backend.TransactionalWrite{Partition: p})
+	if h.Backend.Transactional() {
+		_, err := h.Backend.GuardAppend(h.Context(), backend.TransactionalWrite{Partition: p})
 		require.ErrorIs(h, err, backend.ErrMirror)
-		require.NoError(h, txns.WriteMarkers(h.Context(), []backend.Marker{{Partition: p}})[0], "a transaction can end")
+		require.NoError(h, h.Backend.WriteMarkers(h.Context(), []backend.Marker{{Partition: p}})[0], "a transaction can end")
 	}
 	require.ErrorAs(h, h.setSource(p, "other"), new(*backend.ConfigError))
 	require.ErrorAs(h, h.setSource(plain, source), new(*backend.ConfigError))
@@ -238,7 +238,7 @@ func mirrorEpochs(h *harness) {
 	}
 	h.mustImport(h.importOf(p, 2, 4, atOffset(2, keyed("a", "2"))))
 	requireEnd(4)
-	epoch, err := h.epochs().EpochAt(h.Context(), p, 4)
+	epoch, err := h.Backend.EpochAt(h.Context(), p, 4)
 	require.NoError(h, err)
 	require.Zero(h, epoch, "the next import has epoch 0 too")
 

@@ -6,10 +6,7 @@ import (
 	"github.com/iggykafka/gateway/core/backend"
 )
 
-var (
-	_ backend.Replication      = (*Store)(nil)
-	_ backend.TopicReplication = (*Store)(nil)
-)
+var _ backend.Replication = (*Store)(nil)
 
 // StorageNodes implements backend.Replication. It works on a standby too, and returns nil unless Iggy is a cluster.
 func (s *Store) StorageNodes() backend.StorageNodes {
@@ -19,7 +16,7 @@ func (s *Store) StorageNodes() backend.StorageNodes {
 	return nil
 }
 
-// ReplicationFactor implements backend.TopicReplication.
+// ReplicationFactor implements backend.Replication.
 func (s *Store) ReplicationFactor(topic uuid.UUID) (factor int16, perTopic bool) {
 	if s.serving() != nil {
 		return 0, false

@@ -46,7 +46,7 @@ func (s *Store) Reassign(ctx context.Context, leaders map[backend.Partition]int3
 	return s.mode.reassign(ctx, leaders)
 }
 
-// Unassign implements backend.Unassigner.
+// Unassign implements backend.Reassigner.
 func (s *Store) Unassign(ctx context.Context, partitions []backend.Partition) ([]backend.Partition, error) {
 	if err := s.serving(); err != nil {
 		return nil, err

@@ -66,3 +66,6 @@ func (s *Store) OpenTransactions(ctx context.Context) ([]backend.TransactionalPr
 	}
 	return s.logs.OpenTransactions(ctx)
 }
+
+// Transactional implements backend.Backend.
+func (*Store) Transactional() bool { return true }

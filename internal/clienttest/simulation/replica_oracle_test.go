@@ -194,15 +194,14 @@ func (s sideHistory) observe(ctx context.Context, b backend.Backend) error {
 // readLogState relies on each transaction having one batch in a partition. Its marker may be lost.
 func readLogState(ctx context.Context, b backend.Backend, p backend.Partition) (s logState, err error) {
 	s = logState{id: p.Topic, commits: map[string]int64{}, epochs: map[int64]int32{}}
-	transactions, _ := backend.As[backend.Transactions](b)
-	if s.Stable, err = transactions.Stable(ctx, p); err != nil {
+	if s.Stable, err = b.Stable(ctx, p); err != nil {
 		return s, err
 	}
 	for offset := s.Start; offset < s.End; {
 		batches, _, err := b.Read(ctx, backend.Read{Partition: p, Offset: offset, MaxBytes: 1 << 20, AtLeastOne: true})
 		if errors.Is(err, backend.ErrOffsetOutOfRange) {
 			// Reads from Iggy take time, in which a replica may follow its source's log start offset.
-			if now, err := transactions.Stable(ctx, p); err == nil && now.Start > offset {
+			if now, err := b.Stable(ctx, p); err == nil && now.Start > offset {
 				return readLogState(ctx, b, p)
 			}
 		}

@@ -279,8 +279,6 @@ func TestStoredTopicsKeepReservedNames(t *testing.T) {
 
 func TestCapabilitiesFollowTheInnerBackend(t *testing.T) {
 	store := embeddedtest.Open(t)
-	_, ok := backend.As[backend.Transactions](New(store, zap.NewNop(), time.Now))
-	require.True(t, ok)
-	_, ok = backend.As[backend.Transactions](New(&counting{Backend: store}, zap.NewNop(), time.Now))
-	require.False(t, ok)
+	require.True(t, New(store, zap.NewNop(), time.Now).Transactional())
+	require.False(t, New(backend.Complete(struct{ backend.Basic }{store}), zap.NewNop(), time.Now).Transactional())
 }

@@ -34,7 +34,6 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 // beforeRead can act on a read, or fail it.
 type flakyStore struct {
 	backend.Backend
-	backend.LeaderEpochs
 	down       atomic.Bool
 	lostAt     atomic.Int64
 	beforeRead func() error
@@ -363,14 +362,14 @@ func TestUnreadableOriginalDoesNotStallDeadLetters(t *testing.T) {
 
 // stuckStore never completes an append to one topic.
 type stuckStore struct {
-	Store
+	backend.Backend
 	topic   uuid.UUID
 	waiting atomic.Int32
 }
 
 func (s *stuckStore) Append(ctx context.Context, batches []backend.Append) []backend.Appended {
 	if batches[0].Partition.Topic != s.topic {
-		return s.Store.Append(ctx, batches)
+		return s.Backend.Append(ctx, batches)
 	}
 	s.waiting.Add(1)
 	<-ctx.Done()
@@ -380,7 +379,7 @@ func (s *stuckStore) Append(ctx context.Context, batches []backend.Append) []bac
 func TestStuckDeadLetterPartitionDelaysNoOther(t *testing.T) {
 	f := newFixture(t, nil)
 	enabled := map[string]string{deadLetterEnable: "true"}
-	store, healthy := &stuckStore{Store: f.store, topic: f.createTopic("dlq.stuck", enabled).Topic}, f.createTopic("dlq.healthy", enabled)
+	store, healthy := &stuckStore{Backend: f.store, topic: f.createTopic("dlq.stuck", enabled).Topic}, f.createTopic("dlq.healthy", enabled)
 	f.deps.Store, f.deps.Config = store, func(group string) Config {
 		return ConfigOf(groupconfig.Values{"share.auto.offset.reset": "earliest", "errors.deadletterqueue.topic.name": "dlq." + strings.TrimRight(group, "0123456789")})
 	}

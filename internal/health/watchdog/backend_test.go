@@ -80,11 +80,6 @@ func (s *store) RangeReader(backend.Logs) rangelog.Reader {
 
 func errorOf[T any](_ T, err error) error { return err }
 
-func (s scene) transactions() backend.Transactions {
-	txns, _ := backend.As[backend.Transactions](s.watched)
-	return txns
-}
-
 func (s scene) commit() error { return s.CommitOffsets(s.t.Context(), "g", nil) }
 
 func (s scene) change() error {
@@ -98,17 +93,17 @@ func TestEveryCallIsWatchedAndProbed(t *testing.T) {
 		call func(scene) error
 	}{
 		{"orders/1: its transactional writes", func(s scene) error {
-			return errorOf(s.transactions().GuardAppend(ctx, backend.TransactionalWrite{Partition: partition}))
+			return errorOf(s.GuardAppend(ctx, backend.TransactionalWrite{Partition: partition}))
 		}},
 		{"orders/1: its writes of transaction markers", func(s scene) error {
-			return s.transactions().WriteMarkers(ctx, []backend.Marker{{Partition: partition}})[0]
+			return s.WriteMarkers(ctx, []backend.Marker{{Partition: partition}})[0]
 		}},
 		{"orders/1: its reads", func(s scene) error {
 			_, _, err := s.Available(ctx, partition, 0, 1)
 			return err
 		}},
 		{"orders/1: its lookups of offsets", func(s scene) error { return errorOf(s.Bounds(ctx, partition)) }},
-		{"orders/1: its lookups of offsets", func(s scene) error { return errorOf(s.transactions().Stable(ctx, partition)) }},
+		{"orders/1: its lookups of offsets", func(s scene) error { return errorOf(s.Stable(ctx, partition)) }},
 		{"gateway 7: its lookups of topics", func(s scene) error { return errorOf(s.Topic(ctx, "orders")) }},
 		{"gateway 7: its lookups of topics", func(s scene) error { return errorOf(s.TopicByID(ctx, orders.ID)) }},
 		{"gateway 7: its requests for producer IDs", func(s scene) error { return errorOf(s.NewProducerID(ctx)) }},
@@ -177,8 +172,8 @@ func TestFastPathsAreNotInherited(t *testing.T) {
 }
 
 func TestBackendWithoutCapabilities(t *testing.T) {
-	runAround(t, "has its problems named", false, func(s *store) backend.Backend { return struct{ backend.Backend }{s} }, func(s scene) {
-		require.Nil(s.t, s.transactions())
+	runAround(t, "has its problems named", false, func(s *store) backend.Backend { return backend.Complete(struct{ backend.Basic }{s}) }, func(s scene) {
+		require.False(s.t, s.Transactional())
 		require.Nil(s.t, rangelog.Of(s.watched))
 		s.serve(produced(kerr.KafkaStorageError))
 		time.Sleep(sampleInterval)

@@ -64,7 +64,7 @@ func (untestable) ProbeWrite(context.Context, backend.Partition) error { return 
 func TestWritesThatNoProbeCanTest(t *testing.T) {
 	wrap := func(s *store) backend.Backend { return untestable{s} }
 	write := func(s scene) { s.write(time.Second) }
-	mark := func(s scene) { s.transactions().WriteMarkers(s.t.Context(), []backend.Marker{{Partition: partition}}) }
+	mark := func(s scene) { s.WriteMarkers(s.t.Context(), []backend.Marker{{Partition: partition}}) }
 	slow := taking(3 * time.Second)
 	slowlyFailing := func(ctx context.Context, _ int64, _ bool) error { return cmp.Or(slow(ctx, 0, false), errStrange) }
 	for name, c := range map[string]struct {

@@ -48,7 +48,6 @@ func taking(d time.Duration) fault {
 // store has the topic orders, and stores nothing.
 type store struct {
 	backend.Backend
-	backend.Transactions
 	fault     atomic.Pointer[fault]
 	outages   atomic.Pointer[[]problem.Outage]
 	unhealthy atomic.Bool
@@ -79,6 +78,8 @@ func (s *store) Read(ctx context.Context, r backend.Read) ([]byte, backend.Bound
 func (s *store) Healthy(context.Context) error {
 	return map[bool]error{true: backend.ErrUnavailable}[s.unhealthy.Load()]
 }
+
+func (*store) Transactional() bool { return true }
 
 func (s *store) KnownTopics() []backend.Topic {
 	if s.deleted.Load() {
@@ -116,7 +117,7 @@ func runAround(t *testing.T, name string, decorated bool, wrap func(*store) back
 			w.start()
 			defer w.tasks.Stop()
 			time.Sleep(time.Second / 2)
-			test(scene{newWatched(outer, w), t, inner})
+			test(scene{&watched{outer, w}, t, inner})
 		})
 	})
 }
@@ -331,6 +332,6 @@ func TestOutagesOfTheBackend(t *testing.T) {
 
 func TestWatchingAllocatesNothing(t *testing.T) {
 	inner := new(store)
-	b := newWatched(inner, newWatchdog(inner, false, 0, nil))
+	b := &watched{inner, newWatchdog(inner, false, 0, nil)}
 	require.Zero(t, testing.AllocsPerRun(10_000, func() { _, _, _ = b.Read(t.Context(), backend.Read{Partition: partition}) }))
 }

@@ -13,14 +13,14 @@ import (
 //
 // A commit beyond the log end keeps its epoch, because records really are missing in that case.
 func foreignEpoch(ctx context.Context, s Store, c backend.Commit) bool {
-	epochs, ok := backend.As[backend.LeaderEpochs](s)
-	if !ok || c.LeaderEpoch < 0 {
-		return c.LeaderEpoch > 0
+	if c.LeaderEpoch < 0 {
+		return false
 	}
-	end, err := epochs.EpochEnd(ctx, c.Partition, c.LeaderEpoch)
-	if err != nil || end.Offset >= c.Offset {
+	end, err := s.EpochEnd(ctx, c.Partition, c.LeaderEpoch)
+	neverBegun := c.LeaderEpoch > 0 && s.LeaderEpoch(c.Partition.Topic) == 0 // as on a backend without epochs
+	if err != nil || end.Offset >= c.Offset && !neverBegun {
 		return false // a log that cannot be read contradicts nothing
 	}
-	end, err = epochs.EpochEnd(ctx, c.Partition, math.MaxInt32)
+	end, err = s.EpochEnd(ctx, c.Partition, math.MaxInt32)
 	return err == nil && end.Offset >= c.Offset
 }

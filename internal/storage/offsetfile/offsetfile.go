@@ -38,6 +38,7 @@ import (
 type Store interface {
 	AllTopics(context.Context) ([]backend.Topic, error)
 	backend.Offsets
+	backend.LeaderEpochs
 }
 
 // line is a line of a file.

@@ -62,6 +62,11 @@ func (s *demoStore) Topic(_ context.Context, name string) (backend.Topic, error)
 	return backend.Topic{}, backend.ErrUnknownTopic
 }
 
+func (s *demoStore) Stable(ctx context.Context, p backend.Partition) (backend.Stable, error) {
+	b, err := s.Bounds(ctx, p)
+	return backend.Stable{Bounds: b, LastStable: b.End}, err
+}
+
 func (s *demoStore) Bounds(_ context.Context, p backend.Partition) (backend.Bounds, error) {
 	b, ok := s.bounds[p]
 	if !ok {

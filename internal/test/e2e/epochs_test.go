@@ -223,7 +223,7 @@ func (c epochClient) end(epoch, current int32) epochResult {
 	return epochResult{p.ErrorCode, p.LeaderEpoch, p.EndOffset}
 }
 
-// opaque is a wrapper from before Unwrap existed.
+// opaque is a wrapper without Unwrap.
 type opaque struct{ backend.Backend }
 
 func TestEpochsInResponses(t *testing.T) {
@@ -264,8 +264,9 @@ func TestEpochsInResponses(t *testing.T) {
 	})
 	s.run("behind a wrapper without Unwrap", func(t *testing.T, client *kgo.Client) {
 		c := newEpochClient(t, client)
-		require.Zero(t, c.topic.Partitions[0].LeaderEpoch)
-		require.Equal(t, []int32{0, 0, 0}, c.batchEpochs(0, 0, -1))
-		require.Equal(t, epochResult{0, 0, 3}, c.end(0, 0))
+		epoch := c.topic.Partitions[0].LeaderEpoch
+		require.Positive(t, epoch)
+		require.Positive(t, c.batchEpochs(0, epoch, -1)[2])
+		require.Equal(t, epochResult{0, 0, 2}, c.end(0, epoch))
 	}, fx.Decorate(func(b backend.Backend) backend.Backend { return opaque{b} }))
 }

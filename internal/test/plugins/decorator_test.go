@@ -51,7 +51,7 @@ func TestDecoratorsStackAndKeepCapabilities(t *testing.T) {
 	addr := gatewaytest.Start(t, decorating("z", &trace), decorating("a", &trace), decorating("m", &trace), fx.Populate(&store))
 	createTopics(t, addr, "t")
 	require.Equal(t, []string{"z", "a", "m"}, trace.all())
-	_, ok := backend.As[backend.LeaderEpochs](store)
+	_, ok := backend.As[backend.Mirrors](store)
 	require.True(t, ok)
 	outermost, _ := backend.As[tracedBackend](store)
 	require.Equal(t, "z", outermost.name)

@@ -18,9 +18,8 @@ import (
 // Of returns a backend's transactions, which it must have.
 func Of(t testing.TB, b backend.Backend) backend.Transactions {
 	t.Helper()
-	txns, ok := backend.As[backend.Transactions](b)
-	require.True(t, ok, "the backend has no transactions")
-	return txns
+	require.True(t, b.Transactional(), "the backend has no transactions")
+	return b
 }
 
 // Append guards a producer's batch and appends it as part of a transaction.

@@ -61,7 +61,7 @@ func (c *Reader) Cached() []*Topic { return c.cache.all() }
 // that Kafka clients do not see.
 func (c *Reader) TopicCount(stream string) int { return c.cache.count(stream) }
 
-// ReplicationFactor implements backend.TopicReplication.
+// ReplicationFactor implements backend.Replication.
 func (c *Reader) ReplicationFactor(id uuid.UUID) (factor int16, perTopic bool) {
 	if !c.caps.TopicReplicas {
 		return 0, false

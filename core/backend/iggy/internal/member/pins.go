@@ -44,7 +44,7 @@ func (m *Member) Pin(ctx context.Context, leaders map[backend.Partition]int32) e
 	return unknown(m.client.until(ctx, func() bool { return !slices.ContainsFunc(partitions, moving) }))
 }
 
-// Unpin implements backend.Unassigner. It returns those of the partitions that had a chosen leader.
+// Unpin implements backend.Reassigner. It returns those of the partitions that had a chosen leader.
 func (m *Member) Unpin(ctx context.Context, partitions []backend.Partition) (removed []backend.Partition, _ error) {
 	if err := m.Sync(ctx); err != nil {
 		return nil, err
