@@ -36,7 +36,7 @@ func showAPIs(w io.Writer, l loaded, modules []fx.Option) error {
 	fmt.Fprintln(columns, "KEY\tNAME\tVERSIONS\tADVERTISED\tBAD REQUEST\tANSWERED BY")
 	for _, spec := range table.Specs() {
 		advertised := "no"
-		if r := spec.Advertised(); !spec.Hidden {
+		if r := spec.Advertised(); !spec.IsHidden() {
 			advertised = fmt.Sprintf("%d-%d", r.Min, r.Max)
 		}
 		// spec.Origin is the name of the handler's function.

@@ -7,14 +7,10 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
-	"go.uber.org/fx"
 
 	"github.com/iggykafka/gateway/app/gatewaytest"
-	"github.com/iggykafka/gateway/core/backend"
-	"github.com/iggykafka/gateway/core/cluster"
 	"github.com/iggykafka/gateway/core/handler"
-	"github.com/iggykafka/gateway/core/settings"
-	"github.com/iggykafka/gateway/handlers/metadata"
+	"github.com/iggykafka/gateway/plugin"
 )
 
 // refusing denies one topic in a request for all topics.
@@ -33,9 +29,7 @@ func (r refusing) Handle(ctx context.Context, call handler.Call, req kmsg.Reques
 // A denied request for all resources is an error, not an empty result.
 func TestRefusalOfAllTopics(t *testing.T) {
 	t.Parallel()
-	addr := gatewaytest.Start(t, fx.Provide(func(b backend.Backend, node *settings.Node, cfg settings.Topics) handler.Replacement {
-		return handler.Replacement{Handler: refusing{metadata.New(b, cluster.New(b, node), cfg)}}
-	}))
+	addr := gatewaytest.Start(t, plugin.New("refusing", handler.Replace(kmsg.Metadata, func(h handler.Handler) handler.Handler { return refusing{h} })))
 	_, err := execute(t, "topics", "create", "orders", "-p", "1", "--bootstrap", addr)
 	require.NoError(t, err)
 	for _, command := range [][]string{{"topics", "list", "--internal"}, {"topics", "list"}} {

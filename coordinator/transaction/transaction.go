@@ -39,6 +39,8 @@ type Describer interface {
 	Describe(ctx context.Context, id string) (Description, Code)
 	// List returns the state of every ID, sorted by ID.
 	List(ctx context.Context) ([]Description, Code)
+	// ExpiredEarly returns how many idle IDs have expired early since the start, because of [Config.MaxIDs].
+	ExpiredEarly() uint64
 }
 
 // PendingOffsets tells OffsetFetch which committed offsets may be about to change.
@@ -50,13 +52,6 @@ type PendingOffsets interface {
 	// Call it before reading the committed offsets. In the other order, a transaction
 	// could complete between the two calls, and a stale offset would pass as stable.
 	Pending(group string) (map[Partition]bool, Code)
-}
-
-// ExpiryCounter is the optional capability of a coordinator that expires idle IDs early when
-// it reaches [Config.MaxIDs].
-type ExpiryCounter interface {
-	// ExpiredEarly returns how many IDs have expired early since the start.
-	ExpiredEarly() uint64
 }
 
 // Producer is a producer ID and epoch.

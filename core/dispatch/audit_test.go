@@ -13,10 +13,13 @@ import (
 	"github.com/iggykafka/gateway/core/security"
 )
 
-type outcomes []security.Outcome
+type outcomes struct {
+	security.Audit
+	all []security.Outcome
+}
 
 func (o *outcomes) Changed(_ security.Requester, _ kmsg.Key, c security.Change) {
-	*o = append(*o, c.Outcome)
+	o.all = append(o.all, c.Outcome)
 }
 
 // deleteRecords returns a function that sends DeleteRecords for a topic over one connection.
@@ -48,7 +51,7 @@ func TestChangeWithoutAResponseIsAudited(t *testing.T) {
 		})
 		require.ErrorIs(t, send("t"), context.Canceled)
 		require.Panics(t, func() { _ = send("panics") })
-		require.Equal(t, outcomes{want, want}, audit)
+		require.Equal(t, []security.Outcome{want, want}, audit.all)
 	}
 }
 
@@ -62,9 +65,9 @@ func TestDeleteRecordsIsAuditedOnceWithinABound(t *testing.T) {
 	for i := range 2 * 1024 {
 		require.NoError(t, send(fmt.Sprint(i%1024)))
 	}
-	require.Len(t, audit, 1024)
-	require.Equal(t, security.ChangeMade, audit[0])
+	require.Len(t, audit.all, 1024)
+	require.Equal(t, security.ChangeMade, audit.all[0])
 	require.NoError(t, send("one more"))
 	require.NoError(t, send("0"))
-	require.Len(t, audit, 1026, "the connection has forgotten its topics")
+	require.Len(t, audit.all, 1026, "the connection has forgotten its topics")
 }

@@ -3,9 +3,9 @@ package handler
 // Direct marks a handler that uses optimizations which are safe only if no other code sees its requests and
 // responses. The standard Fetch handler is one. Most handlers do not need this.
 //
-// The dispatcher clears [Call.Wrapped] only if it calls the result of Direct itself. A type that embeds the result is
-// not direct, and neither is a handler that delegates to it, so wrapping a handler turns those optimizations off. A
-// wrapper of Fetch must not call Direct: it would then see incomplete requests, and placeholders instead of records.
+// Such a handler checks that [IsDirect] holds for [Call.Served]. A type that embeds the result of Direct is not direct,
+// and neither is a handler that delegates to it, so wrapping a handler turns those optimizations off. A wrapper of
+// Fetch must not call Direct: it would then see incomplete requests, and placeholders instead of records.
 func Direct(h Handler) Handler { return &direct{h} }
 
 // IsDirect reports whether h was returned by [Direct].

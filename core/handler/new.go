@@ -28,10 +28,10 @@ type Option func(*Spec)
 func AdvertiseFrom(min int16) Option { return func(s *Spec) { s.AdvertisedMin = min } }
 
 // HiddenIf omits the API from ApiVersions if hidden is true; see [Spec.Hidden].
-func HiddenIf(hidden bool) Option { return func(s *Spec) { s.Hidden = hidden } }
+func HiddenIf(hidden bool) Option { return HiddenWhile(func() bool { return hidden }) }
 
-// ShownWhile advertises a hidden API whenever shown returns true; see [Spec.ShownWhile].
-func ShownWhile(shown func() bool) Option { return func(s *Spec) { s.ShownWhile = shown } }
+// HiddenWhile omits the API from ApiVersions whenever hidden returns true; see [Spec.Hidden].
+func HiddenWhile(hidden func() bool) Option { return func(s *Spec) { s.Hidden = hidden } }
 
 // Unsupported sets the function that responds to versions outside the handler's range; see
 // [Spec.Unsupported].
@@ -63,22 +63,14 @@ func ClosesAfter(last func(kmsg.Response) bool) Option { return func(s *Spec) { 
 // Authorizes declares the handler's authorization checks; see [Check].
 func Authorizes(checks ...Check) Option { return func(s *Spec) { s.Checks = checks } }
 
-// ChargesQuota selects the byte quota that the API is charged to; see [Spec.Uses].
-func ChargesQuota(kind security.QuotaKind) Option { return func(s *Spec) { s.Uses = kind } }
+// ChargesQuota selects the byte quota that the API is charged to; see [Spec.Quota].
+func ChargesQuota(kind security.QuotaKind) Option { return func(s *Spec) { s.Quota = kind } }
 
 // WhenThrottled sets the function that replaces the response to a client that has exceeded
 // a quota; see [Spec.Throttled].
 func WhenThrottled[R kmsg.Response](instead func(R) R) Option {
 	return func(s *Spec) {
 		s.Throttled = func(resp kmsg.Response) kmsg.Response { return instead(resp.(R)) }
-	}
-}
-
-// WhenReceived sets a function that sees each request before middleware can change it; see
-// [Spec.Received].
-func WhenReceived[Q kmsg.Request](note func(context.Context, Q) context.Context) Option {
-	return func(s *Spec) {
-		s.Received = func(ctx context.Context, req kmsg.Request) context.Context { return note(ctx, req.(Q)) }
 	}
 }
 
@@ -114,16 +106,16 @@ func For[T any, R kmsg.Response, P Req[T, R]](
 // New is like [For], but for a request that needs a schema of its own, because [guard.SchemaOf]
 // cannot derive one from its type. Every other handler should use For.
 //
-// shape is the schema of the request body in the versions from min to max; see [guard.Body]. The
+// schema describes the request body in the versions from min to max; see [guard.Body]. The
 // gateway does not check that it matches the request type, so call handlertest.Conform in a test.
 func New[T any, R kmsg.Response, P Req[T, R]](
-	min, max int16, shape guard.Schema, bad Policy,
+	min, max int16, schema guard.Schema, bad Policy,
 	fn func(context.Context, Call, P) (R, error), opts ...Option,
 ) Handler {
 	spec := Spec{
 		Range:         Range{Key: P(new(T)).Key(), Min: min, Max: max},
 		AdvertisedMin: min,
-		Shape:         shape,
+		Schema:        schema,
 		BadRequest:    bad,
 		Origin:        nameOf(fn),
 	}

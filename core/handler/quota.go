@@ -1,6 +1,9 @@
 package handler
 
-import "math"
+import (
+	"math"
+	"time"
+)
 
 // Account applies the quotas of one caller.
 type Account interface {
@@ -10,6 +13,9 @@ type Account interface {
 	// MaxBytes returns the size of the largest single response that the caller's quota
 	// allows.
 	MaxBytes() int
+	// InStore returns the request's total time in the store, to which a [StoreWait] adds. It is nil if the
+	// account charges no time.
+	InStore() *time.Duration
 }
 
 // ChargePartitions charges partitions that are about to be created or deleted to the caller's quota

@@ -54,7 +54,7 @@ func conformSpec(t *testing.T, h handler.Handler) {
 
 // conformShape compares the request schema with the codec at one version.
 func conformShape(t *testing.T, h handler.Handler, version int16) {
-	shape := h.Spec().Shape
+	shape := h.Spec().Schema
 	check := func(body []byte) (cost int64, rest int, err error) {
 		res, err := shape.Check(version, body, math.MaxInt64)
 		return res.Cost, res.Rest, err
@@ -90,7 +90,7 @@ func conformShape(t *testing.T, h handler.Handler, version int16) {
 
 // conformCounts checks that the schema rejects an illegal null or a huge value in each length field.
 func conformCounts(t *testing.T, h handler.Handler, version int16) {
-	shape := h.Spec().Shape
+	shape := h.Spec().Schema
 	var elements []int
 	for _, c := range countsOf(h, version) {
 		if c.array {

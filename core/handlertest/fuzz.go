@@ -26,7 +26,7 @@ func Fuzz(f *testing.F, h handler.Handler) {
 		if !spec.Contains(version) {
 			return
 		}
-		res, err := spec.Shape.Check(version, body, fuzzMemory)
+		res, err := spec.Schema.Check(version, body, fuzzMemory)
 		if err != nil {
 			return
 		}

@@ -1,5 +1,9 @@
 package handlertest
 
+import (
+	"time"
+)
+
 // Account is a fake quota for the field Account of a [handler.Call]. It limits how many partitions the caller
 // may create or delete (KIP-599). As in Kafka, a change may overdraw the quota, and only later changes are
 // refused. The quota never refills.
@@ -22,3 +26,6 @@ func (a *Account) Change(partitions int, strict bool) bool {
 
 // MaxBytes implements [handler.Account]. It returns a.Most.
 func (a *Account) MaxBytes() int { return a.Most }
+
+// InStore returns nil, because the account charges no time.
+func (*Account) InStore() *time.Duration { return nil }

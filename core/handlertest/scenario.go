@@ -115,7 +115,7 @@ func request(t *testing.T, env Env, d *datadriven.TestData) string {
 // Answer passes call on unchanged, so set its MaxFrame.
 func Answer(ctx context.Context, h handler.Handler, call handler.Call, req kmsg.Request) string {
 	body := req.AppendTo(nil)
-	if _, err := h.Spec().Shape.Check(req.GetVersion(), body, fuzzMemory); err != nil {
+	if _, err := h.Spec().Schema.Check(req.GetVersion(), body, fuzzMemory); err != nil {
 		return "refused: " + err.Error()
 	}
 	decoded := h.NewRequest()

@@ -74,13 +74,13 @@ func newGuessing(t *testing.T, cfg sasl.Config, cost time.Duration, opts ...sasl
 }
 
 // attempt sends one token, and disconnects after the timeout.
-func (g *guessing) attempt(host, token string, timeout time.Duration) dispatch.LimitedSession {
+func (g *guessing) attempt(host, token string, timeout time.Duration) dispatch.Session {
 	ctx, cancel := context.WithTimeout(g.t.Context(), timeout)
 	defer cancel()
 	session := g.sasl.Session(security.Requester{Host: host}, nil)
 	session.Handshake(1, g.Name())
 	session.Authenticate(ctx, []byte(token))
-	return session.(dispatch.LimitedSession)
+	return session
 }
 
 // guess starts connections that retry wrong passwords until the test ends.

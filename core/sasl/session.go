@@ -107,7 +107,7 @@ type session struct {
 	failedWithinLimit bool
 }
 
-var _ dispatch.LimitedSession = (*session)(nil)
+var _ dispatch.Session = (*session)(nil)
 
 // Bare implements dispatch.Session. It reports whether the next frame is a SASL token without a
 // Kafka request header.
@@ -118,7 +118,7 @@ func (s *session) Bare() bool {
 // Failed implements dispatch.Session.
 func (s *session) Failed() bool { return s.stage == authFailed }
 
-// FailedWithinLimit implements dispatch.LimitedSession.
+// FailedWithinLimit implements dispatch.Session.
 func (s *session) FailedWithinLimit() bool { return s.failedWithinLimit }
 
 // LoggedIn implements dispatch.Session.

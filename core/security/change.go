@@ -1,7 +1,5 @@
 package security
 
-import "github.com/twmb/franz-go/pkg/kmsg"
-
 // Change is an administrative change that a client has requested. It never holds a secret.
 type Change struct {
 	// ResourceType is the kind of resource, such as "TOPIC" or "USER".
@@ -26,9 +24,3 @@ const (
 	// ChangeRefused means that nothing has changed.
 	ChangeRefused Outcome = "refused"
 )
-
-// ChangeAudit is an optional interface of an [Audit] that also records administrative changes.
-type ChangeAudit interface {
-	// Changed records a change that was requested through the API with the given key.
-	Changed(who Requester, key kmsg.Key, change Change)
-}

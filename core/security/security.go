@@ -98,7 +98,7 @@ type Authorizer interface {
 	AuthorizeAny(ctx context.Context, who Requester, op kmsg.ACLOperation, on kmsg.ACLResourceType) bool
 }
 
-// Audit records failed authentications, denied operations and rejected connections for operators.
+// Audit records failed authentications, denied operations, changes and rejected connections.
 // It writes one line per event, limits the rate of each kind of line, and never logs secrets. Its
 // methods must not block or retain their arguments.
 type Audit interface {
@@ -109,6 +109,8 @@ type Audit interface {
 	LoginRefused(who Requester, mechanism, user string, why error)
 	// Denied records an operation that an authorizer denied. key is the API key of the request.
 	Denied(who Requester, key kmsg.Key, op kmsg.ACLOperation, on Resource)
+	// Changed records an administrative change that was requested through the API with the given key.
+	Changed(who Requester, key kmsg.Key, change Change)
 	// ConnectionRefused records a connection that the gateway closed before the client had
 	// authenticated or, without SASL, sent its first request. Causes include a failed TLS
 	// handshake, a connection limit, and a request that is not allowed before authentication. It is

@@ -117,8 +117,8 @@ func TestGone(t *testing.T) {
 func TestWithoutQuotas(t *testing.T) {
 	t.Parallel()
 	h := New(nil)
-	require.True(t, h.Spec().Hidden)
-	require.False(t, New(list()).Spec().Hidden)
+	require.True(t, h.Spec().IsHidden())
+	require.False(t, New(list()).Spec().IsHidden())
 	resp, err := h.Handle(t.Context(), handler.Call{}, setting("alice"))
 	require.NoError(t, err)
 	require.EqualValues(t, 54, resp.(*kmsg.AlterClientQuotasResponse).Entries[0].ErrorCode)

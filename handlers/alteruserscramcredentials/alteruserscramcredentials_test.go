@@ -123,7 +123,7 @@ func TestGone(t *testing.T) {
 func TestWithoutUsers(t *testing.T) {
 	t.Parallel()
 	h := New(nil)
-	require.True(t, h.Spec().Hidden)
+	require.True(t, h.Spec().IsHidden())
 	resp, err := h.Handle(t.Context(), handler.Call{}, set("alice", "", "alice"))
 	require.NoError(t, err)
 	require.Equal(t, map[string]int16{"alice": 54, "": 54}, codes(t, resp))

@@ -64,7 +64,7 @@ func TestScenarios(t *testing.T) {
 
 func TestWithoutTheCapability(t *testing.T) {
 	h := consumergroupdescribe.New(nil)
-	require.True(t, h.Spec().Hidden)
+	require.True(t, h.Spec().IsHidden())
 	resp, err := h.Handle(t.Context(), handler.Call{MaxFrame: 100}, &kmsg.ConsumerGroupDescribeRequest{Groups: []string{"g"}})
 	require.NoError(t, err)
 	require.Equal(t, kerr.UnsupportedVersion.Code, resp.(*kmsg.ConsumerGroupDescribeResponse).Groups[0].ErrorCode)

@@ -86,7 +86,7 @@ func send(t *testing.T, h handler.Handler, call handler.Call, req *kmsg.Consumer
 
 func TestWithoutTheCapability(t *testing.T) {
 	h := consumergroupheartbeat.New(nil, &store{})
-	require.True(t, h.Spec().Hidden)
+	require.True(t, h.Spec().IsHidden())
 	require.Equal(t, kerr.UnsupportedVersion.Code, send(t, h, handler.Call{}, joining("t")).ErrorCode)
 }
 

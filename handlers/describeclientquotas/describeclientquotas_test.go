@@ -79,8 +79,8 @@ func TestFailing(t *testing.T) {
 func TestWithoutQuotas(t *testing.T) {
 	t.Parallel()
 	h := New(nil)
-	require.True(t, h.Spec().Hidden)
-	require.False(t, New(list()).Spec().Hidden)
+	require.True(t, h.Spec().IsHidden())
+	require.False(t, New(list()).Spec().IsHidden())
 	resp, err := all(t, h, 1, 1<<20)
 	require.NoError(t, err)
 	require.Zero(t, resp.ErrorCode)

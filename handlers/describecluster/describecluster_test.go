@@ -15,7 +15,7 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 func open(t testing.TB) (handler.Handler, *admintest.Topics) {
 	s := admintest.New(t)
-	return New(cluster.New(s, admintest.Node())), s
+	return New(Params{Cluster: cluster.New(s, admintest.Node())}), s
 }
 
 func TestConform(t *testing.T)   { admintest.Conform(t, open) }

@@ -14,7 +14,7 @@ import (
 
 // Module serves DescribeCluster.
 var Module = fx.Provide(func(p params) handler.Out {
-	return handler.Out{Handler: describer{cluster.New(p.Backend, p.Node), p.Replica, problem.Of(p.Backend), p.Registry}.handler()}
+	return handler.Out{Handler: New(Params{Cluster: cluster.New(p.Backend, p.Node), replica: p.Replica, problems: problem.Of(p.Backend), registry: p.Registry})}
 })
 
 type params struct {

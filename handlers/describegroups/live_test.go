@@ -36,7 +36,7 @@ func newLive(t testing.TB, change func(*coordinator.Config)) live {
 	groups := memory.New(cfg)
 	return live{
 		t: t, join: joingroup.New(groups), sync: syncgroup.New(groups), leave: leavegroup.New(groups),
-		describe: describegroups.New(groups), list: listgroups.New(groups),
+		describe: describegroups.New(groups), list: listgroups.New(groups, nil),
 	}
 }
 

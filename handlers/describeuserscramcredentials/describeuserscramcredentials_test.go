@@ -19,9 +19,11 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-func TestConform(t *testing.T) { handlertest.Conform(t, New(&securitytest.Users{})) }
-func TestReadme(t *testing.T)  { handlertest.Readme(t, New(&securitytest.Users{}), "README.md") }
-func Fuzz(f *testing.F)        { handlertest.Fuzz(f, New(&securitytest.Users{})) }
+func over(users security.ScramCredentials) handler.Handler { return describer{users: users}.handler() }
+
+func TestConform(t *testing.T) { handlertest.Conform(t, over(&securitytest.Users{})) }
+func TestReadme(t *testing.T)  { handlertest.Readme(t, over(&securitytest.Users{}), "README.md") }
+func Fuzz(f *testing.F)        { handlertest.Fuzz(f, over(&securitytest.Users{})) }
 
 func set(t *testing.T, users *securitytest.Users, name string, mechanism int8, iterations int32) {
 	t.Helper()
@@ -33,7 +35,7 @@ func set(t *testing.T, users *securitytest.Users, name string, mechanism int8, i
 func TestScenarios(t *testing.T) {
 	handlertest.Scenarios(t, "testdata", func(*testing.T) handlertest.Env {
 		users := &securitytest.Users{}
-		return handlertest.Env{Handler: New(users), Commands: map[string]func(*testing.T, *datadriven.TestData) string{
+		return handlertest.Env{Handler: over(users), Commands: map[string]func(*testing.T, *datadriven.TestData) string{
 			"user": func(t *testing.T, d *datadriven.TestData) string {
 				var name string
 				var mechanism, iterations int
@@ -58,7 +60,7 @@ func ask(names ...string) *kmsg.DescribeUserSCRAMCredentialsRequest {
 // A failure to read credentials is an error, not an empty result.
 func TestFailing(t *testing.T) {
 	t.Parallel()
-	resp, err := New(&securitytest.Users{Err: errors.New("no disk")}).Handle(t.Context(), handler.Call{MaxFrame: 1 << 20}, ask())
+	resp, err := over(&securitytest.Users{Err: errors.New("no disk")}).Handle(t.Context(), handler.Call{MaxFrame: 1 << 20}, ask())
 	require.NoError(t, err)
 	require.EqualValues(t, -1, resp.(*kmsg.DescribeUserSCRAMCredentialsResponse).ErrorCode)
 }
@@ -66,9 +68,9 @@ func TestFailing(t *testing.T) {
 // A gateway without users does not advertise the API, and returns an empty result.
 func TestWithoutUsers(t *testing.T) {
 	t.Parallel()
-	h := New(nil)
-	require.True(t, h.Spec().Hidden)
-	require.False(t, New(&securitytest.Users{}).Spec().Hidden)
+	h := over(nil)
+	require.True(t, h.Spec().IsHidden())
+	require.False(t, over(&securitytest.Users{}).Spec().IsHidden())
 	resp, err := h.Handle(t.Context(), handler.Call{MaxFrame: 1 << 20}, ask())
 	require.NoError(t, err)
 	require.Empty(t, resp.(*kmsg.DescribeUserSCRAMCredentialsResponse).Results)
@@ -90,7 +92,7 @@ func TestPriceEqualsTheEncoder(t *testing.T) {
 			named = ask(append([]string{name, name, name + "?"}, names(named)...)...)
 		}
 		for _, req := range []*kmsg.DescribeUserSCRAMCredentialsRequest{ask(), named} {
-			h := New(users)
+			h := over(users)
 			resp, err := h.Handle(t.Context(), handler.Call{MaxFrame: 1 << 20}, req)
 			require.NoError(t, err)
 			size := 5 + len(resp.AppendTo(nil))
@@ -114,6 +116,6 @@ func TestReserve(t *testing.T) {
 	t.Parallel()
 	users := &securitytest.Users{}
 	set(t, users, "alice", security.ScramSHA256, 4096)
-	handlertest.Spent(t, New(users), ask("alice"))
-	handlertest.Spent(t, New(users), ask())
+	handlertest.Spent(t, over(users), ask("alice"))
+	handlertest.Spent(t, over(users), ask())
 }

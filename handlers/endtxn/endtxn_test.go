@@ -52,7 +52,7 @@ func TestOnlyKafkaStreamsIsFencedForALateCommit(t *testing.T) {
 }
 
 func TestWithoutTransactions(t *testing.T) {
-	require.True(t, unsupported.Spec().Hidden)
+	require.True(t, unsupported.Spec().IsHidden())
 	req := unsupported.NewRequest()
 	require.NoError(t, handlertest.ParseRequest(`{"TransactionalID": "a"}`, req))
 	require.Contains(t, handlertest.Answer(t.Context(), unsupported, handler.Call{}, req), "ErrorCode: 53")

@@ -46,7 +46,7 @@ func (fs *fetchState) fitToQuota(ctx context.Context, s *space, e *entry, batch 
 // mayBeDelivered reports whether the quota could ever let a batch of that size through. The quota
 // sees the response only after filters and wrappers, which may shrink or drop its records.
 func (fs *fetchState) mayBeDelivered(ctx context.Context, size int) bool {
-	return size/maxBursts < fs.call.MaxBytes() || fs.call.Wrapped || requests.Filtered(ctx)
+	return size/maxBursts < fs.call.MaxBytes() || wrapped(&fs.call) || requests.Filtered(ctx)
 }
 
 // hasRecordsAfter reports whether a partition that is read after e has records for the client.

@@ -5,6 +5,8 @@ import (
 	"hash/maphash"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/iggykafka/gateway/core/handler"
 )
 
 // This file detects the requests that must be served without a fetch session (KIP-227), because
@@ -21,11 +23,12 @@ type fingerprintKey struct{}
 var fingerprintSeed = maphash.MakeSeed()
 
 // saveFingerprint records what the client sent, before any middleware runs.
-func saveFingerprint(ctx context.Context, req *kmsg.FetchRequest) context.Context {
-	if req.SessionEpoch == finalEpoch { // the client wants no session
-		return ctx
+func saveFingerprint(ctx context.Context, call handler.Call, req *kmsg.FetchRequest, next handler.Handler) (kmsg.Response, error) {
+	// A request with the final epoch wants no session, and next is direct only without middleware.
+	if req.SessionEpoch != finalEpoch && !handler.IsDirect(next) {
+		ctx = context.WithValue(ctx, fingerprintKey{}, fingerprint(req))
 	}
-	return context.WithValue(ctx, fingerprintKey{}, fingerprint(req))
+	return next.Handle(ctx, call, req)
 }
 
 // requestRewritten reports whether middleware has changed the partitions or offsets that the client

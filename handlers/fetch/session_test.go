@@ -17,6 +17,7 @@ import (
 
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/backend/embedded/embeddedtest"
+	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/core/handlertest"
 	"github.com/iggykafka/gateway/core/record"
 	"github.com/iggykafka/gateway/core/record/recordtest"
@@ -289,15 +290,24 @@ func TestSessionMissesNoRecord(t *testing.T) {
 	})
 }
 
+// rewriting is middleware that changes each request.
+type rewriting struct {
+	handler.Handler
+	change func(*kmsg.FetchRequest)
+}
+
+func (r rewriting) Handle(ctx context.Context, call handler.Call, req kmsg.Request) (kmsg.Response, error) {
+	r.change(req.(*kmsg.FetchRequest))
+	return r.Handler.Handle(ctx, call, req)
+}
+
 func TestRewrittenRequestsGetNoSession(t *testing.T) {
 	f := store("a")
 	c := consumer{t: t, handler: fetch.New(f, limits)}
 	send := func(middleware func(*kmsg.FetchRequest)) *kmsg.FetchResponse {
 		req := request(fromStart("a", 2)...)
 		req.SessionID, req.SessionEpoch = c.id, c.epoch
-		ctx := c.handler.Spec().Received(t.Context(), req)
-		middleware(req)
-		resp, err := c.handler.Handle(ctx, c.call, req)
+		resp, err := c.handler.Spec().Outermost(t.Context(), c.call, req, rewriting{c.handler, middleware})
 		require.NoError(t, err)
 		return resp.(*kmsg.FetchResponse)
 	}

@@ -25,11 +25,10 @@ var codecs = []int8{int8(record.Zstd), int8(record.LZ4), int8(record.Gzip), int8
 
 // New returns the handler. The API is advertised only while some client metrics are configured,
 // because clients request a subscription as soon as they see the API, and write a log message about
-// it. store.Wanted reports whether any are configured. HiddenIf omits the API from ApiVersions if
-// there are none at startup, and ShownWhile advertises it whenever there are some later.
+// it. ApiVersions omits the API while none are configured.
 func New(store *telemetry.Store) handler.Handler {
 	return handler.For(0, 0, badRequest, server{store}.subscribe,
-		handler.HiddenIf(!store.Wanted()), handler.ShownWhile(store.Wanted))
+		handler.HiddenWhile(func() bool { return !store.Wanted() }))
 }
 
 type server struct{ store *telemetry.Store }

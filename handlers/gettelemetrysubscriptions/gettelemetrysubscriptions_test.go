@@ -56,8 +56,8 @@ func TestScenarios(t *testing.T) {
 // The API is advertised only while metrics are wanted.
 func TestHidden(t *testing.T) {
 	t.Parallel()
-	require.True(t, open().Spec().Hidden)
+	require.True(t, open().Spec().IsHidden())
 	cfg := telemetry.DefaultConfig()
 	cfg.Metrics = "*"
-	require.False(t, New(telemetry.New(cfg, time.Now)).Spec().Hidden)
+	require.False(t, New(telemetry.New(cfg, time.Now)).Spec().IsHidden())
 }

@@ -39,7 +39,7 @@ func TestLive(t *testing.T) {
 		commands := map[string]func(*testing.T, *datadriven.TestData) string{}
 		for name, h := range map[string]handler.Handler{
 			"join": joingroup.New(groups), "sync": syncgroup.New(groups), "heartbeat": heartbeat.New(groups),
-			"leave": leavegroup.New(groups), "describe": describegroups.New(groups), "list": listgroups.New(groups),
+			"leave": leavegroup.New(groups), "describe": describegroups.New(groups), "list": listgroups.New(groups, nil),
 		} {
 			commands[name] = func(t *testing.T, d *datadriven.TestData) string { return answer(t, d, h) }
 		}

@@ -20,13 +20,13 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-func TestConform(t *testing.T) { handlertest.Conform(t, listgroups.New(&coordinatortest.Fake{})) }
+func TestConform(t *testing.T) { handlertest.Conform(t, listgroups.New(&coordinatortest.Fake{}, nil)) }
 
 func TestReadme(t *testing.T) {
-	handlertest.Readme(t, listgroups.New(&coordinatortest.Fake{}), "README.md")
+	handlertest.Readme(t, listgroups.New(&coordinatortest.Fake{}, nil), "README.md")
 }
 
-func Fuzz(f *testing.F) { handlertest.Fuzz(f, listgroups.New(&coordinatortest.Fake{})) }
+func Fuzz(f *testing.F) { handlertest.Fuzz(f, listgroups.New(&coordinatortest.Fake{}, nil)) }
 
 var three = []coordinator.Listing{
 	{Group: "a", ProtocolType: "consumer", State: coordinator.Stable},
@@ -45,7 +45,7 @@ func open(*testing.T) handlertest.Env {
 		return three
 	}}
 	return handlertest.Env{
-		Handler: listgroups.New(fake),
+		Handler: listgroups.New(fake, nil),
 		Commands: map[string]func(*testing.T, *datadriven.TestData) string{
 			"asked": func(*testing.T, *datadriven.TestData) string {
 				return fmt.Sprintf("states %q types %q", asked.States, asked.Types)
@@ -60,7 +60,7 @@ func TestAnswerAtTheFrameLimit(t *testing.T) {
 	t.Parallel()
 	h := listgroups.New(&coordinatortest.Fake{ListFunc: func(context.Context, coordinator.Filter) []coordinator.Listing {
 		return three
-	}})
+	}}, nil)
 	for v := int16(0); v <= 5; v++ {
 		req := &kmsg.ListGroupsRequest{Version: v}
 		resp, err := h.Handle(t.Context(), handler.Call{MaxFrame: 1 << 20}, req)
@@ -79,7 +79,7 @@ func TestAnswerIsCharged(t *testing.T) {
 	t.Parallel()
 	h := listgroups.New(&coordinatortest.Fake{ListFunc: func(context.Context, coordinator.Filter) []coordinator.Listing {
 		return []coordinator.Listing{{Group: strings.Repeat("g", 1<<10)}}
-	}})
+	}}, nil)
 	var charged handlertest.Charges
 	_, err := h.Handle(t.Context(), handler.Call{MaxFrame: 1 << 20, Memory: &charged}, &kmsg.ListGroupsRequest{})
 	require.NoError(t, err)

@@ -17,7 +17,6 @@ import (
 	"github.com/iggykafka/gateway/core/errcode"
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/core/topicadmin"
-	"github.com/iggykafka/gateway/internal/util/tasks"
 )
 
 // This file creates the missing topics that a Metadata request names.
@@ -43,10 +42,13 @@ const (
 // creator creates topics in the background. It is safe for concurrent use.
 type creator struct {
 	topics backend.Topics
-	tasks  *tasks.Group
 	log    *zap.Logger
 
-	mu       sync.Mutex
+	running context.Context // canceled by stop
+	cancel  context.CancelFunc
+	workers sync.WaitGroup
+
+	mu       sync.Mutex          // also keeps an attempt from starting during stop
 	attempts map[string]*attempt // the unfinished ones, by topic name
 }
 
@@ -59,8 +61,17 @@ type attempt struct {
 	panicked error // set if the creation has panicked
 }
 
-func newCreator(topics backend.Topics, background *tasks.Group, log *zap.Logger) *creator {
-	return &creator{topics: topics, tasks: background, log: log, attempts: map[string]*attempt{}}
+func newCreator(topics backend.Topics, log *zap.Logger) *creator {
+	running, cancel := context.WithCancel(context.Background())
+	return &creator{topics: topics, log: log, running: running, cancel: cancel, attempts: map[string]*attempt{}}
+}
+
+// stop cancels the unfinished attempts and waits for them. No attempt starts afterwards.
+func (c *creator) stop() {
+	c.mu.Lock()
+	c.cancel()
+	c.mu.Unlock()
+	c.workers.Wait()
 }
 
 // start returns the attempt that is creating a topic. If there is none yet, it charges the caller's quota and starts
@@ -74,7 +85,7 @@ func (c *creator) start(ctx context.Context, call handler.Call, n backend.NewTop
 	if a := c.attempts[n.Name]; a != nil {
 		return a, 0
 	}
-	if len(c.attempts) >= maxAttempts {
+	if len(c.attempts) >= maxAttempts || c.running.Err() != nil {
 		return nil, kerr.LeaderNotAvailable.Code
 	}
 	charged := call.ChargePartitions(int(n.Partitions), true)
@@ -85,24 +96,21 @@ func (c *creator) start(ctx context.Context, call handler.Call, n backend.NewTop
 	if previous != nil {
 		a.deadline = previous.deadline
 	}
-	started := c.tasks.Go(func(running context.Context) {
+	c.workers.Go(func() {
 		defer c.finish(n.Name, a)
 		if previous != nil {
 			<-previous.done
 		}
-		if running.Err() != nil {
+		if c.running.Err() != nil {
 			return
 		}
 		// The creation outlives the request, but is canceled when the gateway stops.
 		work, cancel := context.WithTimeout(context.WithoutCancel(ctx), attemptTimeout)
 		defer cancel()
-		stop := context.AfterFunc(running, cancel)
+		stop := context.AfterFunc(c.running, cancel)
 		defer stop()
 		a.result, a.err = c.create(work, call, n)
 	})
-	if !started {
-		return nil, kerr.LeaderNotAvailable.Code
-	}
 	c.attempts[n.Name] = a
 	return a, 0
 }

@@ -13,28 +13,37 @@ import (
 	"go.uber.org/zap/zaptest/observer"
 
 	"github.com/iggykafka/gateway/core/backend"
-	"github.com/iggykafka/gateway/core/cluster"
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/core/handlertest"
 	"github.com/iggykafka/gateway/core/topicadmin/admintest"
-	"github.com/iggykafka/gateway/internal/util/tasks"
 )
 
 // slowTopics holds the creation of the topic "slow" until release is closed.
 type slowTopics struct {
 	*admintest.Topics
-	release    chan struct{}
-	held       atomic.Int32
-	background *tasks.Group
-	handler    handler.Handler
-	logs       *observer.ObservedLogs
+	release chan struct{}
+	held    atomic.Int32
+	stop    func()
+	handler handler.Handler
+	logs    *observer.ObservedLogs
+}
+
+// slowBackend creates topics through slowTopics.
+type slowBackend struct {
+	backend.Backend
+	slow *slowTopics
+}
+
+func (b slowBackend) CreateTopic(ctx context.Context, n backend.NewTopic) (backend.Topic, error) {
+	return b.slow.CreateTopic(ctx, n)
 }
 
 func newSlowTopics(t *testing.T) *slowTopics {
 	core, logs := observer.New(zap.WarnLevel)
-	s := &slowTopics{logs: logs, Topics: admintest.New(t), release: make(chan struct{}), background: tasks.New()}
-	s.handler = newHandler(s.Backend(), cluster.New(s.Topics, admintest.Node()), defaults, nil, newCreator(s, s.background, zap.New(core)))
-	t.Cleanup(s.background.Stop)
+	s := &slowTopics{logs: logs, Topics: admintest.New(t), release: make(chan struct{})}
+	store := slowBackend{s.Topics.Backend(), s}
+	s.handler, s.stop = New(Params{Store: store, Node: admintest.Node(), Settings: defaults, Log: zap.New(core)})
+	t.Cleanup(s.stop)
 	return s
 }
 
@@ -101,7 +110,7 @@ func TestShutdownEndsCreations(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newSlowTopics(t)
 		require.Equal(t, []int16{5, 5}, s.codes(t, nil, "slow", "queued"))
-		s.background.Stop()
+		s.stop()
 		require.Equal(t, []int16{5, 5}, s.codes(t, nil, "slow", "queued"))
 	})
 }

@@ -25,11 +25,10 @@ var badRequest = handler.InvalidRequest(func(r *kmsg.PushTelemetryResponse, code
 
 // New returns the handler. The API is advertised only while some client metrics are configured,
 // because clients request a subscription as soon as they see the API, and write a log message about
-// it. store.Wanted reports whether any are configured. HiddenIf omits the API from ApiVersions if
-// there are none at startup, and ShownWhile advertises it whenever there are some later.
+// it. ApiVersions omits the API while none are configured.
 func New(store *telemetry.Store) handler.Handler {
 	return handler.For(0, 0, badRequest, receiver{store}.push,
-		handler.HiddenIf(!store.Wanted()), handler.ShownWhile(store.Wanted))
+		handler.HiddenWhile(func() bool { return !store.Wanted() }))
 }
 
 type receiver struct{ store *telemetry.Store }

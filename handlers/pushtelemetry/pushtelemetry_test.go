@@ -14,7 +14,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kmsg"
-	"go.opentelemetry.io/proto/otlp/metrics/v1"
+	v1 "go.opentelemetry.io/proto/otlp/metrics/v1"
 	"go.uber.org/goleak"
 	"google.golang.org/protobuf/proto"
 
@@ -176,9 +176,9 @@ func TestClose(t *testing.T) {
 func TestHidden(t *testing.T) {
 	t.Parallel()
 	h, _ := open(telemetry.DefaultConfig())
-	require.True(t, h.Spec().Hidden)
+	require.True(t, h.Spec().IsHidden())
 	cfg := telemetry.DefaultConfig()
 	cfg.Metrics = "*"
 	h, _ = open(cfg)
-	require.False(t, h.Spec().Hidden)
+	require.False(t, h.Spec().IsHidden())
 }

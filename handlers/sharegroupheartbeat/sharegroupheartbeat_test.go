@@ -42,7 +42,7 @@ func TestScenarios(t *testing.T) {
 
 func TestShareGroupsOff(t *testing.T) {
 	h := sharegroupheartbeat.New(nil, store{})
-	require.True(t, h.Spec().Hidden)
+	require.True(t, h.Spec().IsHidden())
 	resp, err := h.Handle(t.Context(), handler.Call{}, &kmsg.ShareGroupHeartbeatRequest{Version: 1})
 	require.NoError(t, err)
 	require.Equal(t, kerr.UnsupportedVersion.Code, resp.(*kmsg.ShareGroupHeartbeatResponse).ErrorCode)

@@ -41,9 +41,9 @@ func request() *kmsg.WriteTxnMarkersRequest {
 
 func TestBackendWithoutTransactions(t *testing.T) {
 	s := embeddedtest.Open(t)
-	require.False(t, writetxnmarkers.New(s).Spec().Hidden)
+	require.False(t, writetxnmarkers.New(s).Spec().IsHidden())
 	h := writetxnmarkers.New(backend.Complete(struct{ backend.Basic }{s}))
-	require.True(t, h.Spec().Hidden)
+	require.True(t, h.Spec().IsHidden())
 	resp, err := h.Handle(t.Context(), handler.Call{}, request())
 	require.NoError(t, err)
 	require.Equal(t, kerr.UnsupportedVersion.Code, resp.(*kmsg.WriteTxnMarkersResponse).Markers[0].Topics[0].Partitions[0].ErrorCode)

@@ -17,19 +17,19 @@ import (
 // maxDetails is how many partitions one line of the audit log lists.
 const maxDetails = 64
 
-// AuditResets returns a client that records each OffsetCommit as an administrative change, if audit
-// records such changes. The dispatcher cannot do that, because it cannot tell a reset from a
+// AuditResets returns a client that records each OffsetCommit as an administrative change, unless audit
+// is nil. The dispatcher cannot do that, because it cannot tell a reset from a
 // consumer's commit.
 func AuditResets(client kmsg.Requestor, audit security.Audit) kmsg.Requestor {
-	if changes, ok := audit.(security.ChangeAudit); ok {
-		return resetAuditor{client, changes}
+	if audit != nil {
+		return resetAuditor{client, audit}
 	}
 	return client
 }
 
 type resetAuditor struct {
 	client kmsg.Requestor
-	audit  security.ChangeAudit
+	audit  security.Audit
 }
 
 func (a resetAuditor) Request(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {

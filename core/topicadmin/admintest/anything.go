@@ -72,7 +72,7 @@ func Anything[S Store](t *testing.T, open func(testing.TB) (handler.Handler, S))
 
 			// Encode and decode the request, which resets the fields that its version lacks.
 			body := req.AppendTo(nil)
-			_, err := spec.Shape.Check(req.GetVersion(), body, 1<<20)
+			_, err := spec.Schema.Check(req.GetVersion(), body, 1<<20)
 			require.NoError(rt, err)
 			decoded := h.NewRequest()
 			decoded.SetVersion(req.GetVersion())

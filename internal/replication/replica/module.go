@@ -87,9 +87,9 @@ func attach(s *Service, p params) error {
 		store.KeepSpaceFor(f.Options.StateTopic)
 	}
 	f.Options.Gateway = &pair.Gateway{Users: p.Users, SuperUsers: p.Authorization.SuperUsers, AllowIfNoACL: p.Authorization.AllowIfNoACL}
-	if audit, ok := p.Audit.(security.ChangeAudit); ok {
+	if p.Audit != nil {
 		who := security.Requester{Principal: principal, Host: localhost, Listener: f.target.listener.Name}
-		f.Options.Gateway.Audit = func(c security.Change) { audit.Changed(who, kmsg.AlterUserSCRAMCredentials, c) }
+		f.Options.Gateway.Audit = func(c security.Change) { p.Audit.Changed(who, kmsg.AlterUserSCRAMCredentials, c) }
 	}
 	following := tasks.New()
 	start := func(context.Context) error {

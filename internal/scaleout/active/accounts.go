@@ -8,6 +8,8 @@ import (
 
 	"github.com/google/uuid"
 
+	"time"
+
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/internal/scaleout/peer"
 )
@@ -88,3 +90,6 @@ func (a remoteAccount) Change(partitions int, strict bool) bool { return a(parti
 
 // MaxBytes has no limit, because no forwarded request fetches records.
 func (remoteAccount) MaxBytes() int { return math.MaxInt }
+
+// InStore returns nil, because the account charges no time.
+func (remoteAccount) InStore() *time.Duration { return nil }

@@ -147,8 +147,7 @@ func (c client) Authorize(ctx context.Context, op kmsg.ACLOperation, subject str
 }
 
 func (c client) Changed(op kmsg.ACLOperation, subject string, details []string, err error) {
-	audit, ok := c.audit.(security.ChangeAudit)
-	if !ok {
+	if c.audit == nil {
 		return
 	}
 	change := security.Change{ResourceType: "SUBJECT", Resource: cmp.Or(subject, "(all)"), Details: details, Outcome: security.ChangeMade}
@@ -157,5 +156,5 @@ func (c client) Changed(op kmsg.ACLOperation, subject string, details []string, 
 	} else if err != nil {
 		change.Outcome = security.ChangeUnknown
 	}
-	audit.Changed(c.who, auditedAs[op], change)
+	c.audit.Changed(c.who, auditedAs[op], change)
 }
