@@ -3,23 +3,37 @@ package handler
 import "time"
 
 // MaxOverlap is the maximum number of requests that may be in progress on one connection.
-// It equals the number of requests that an idempotent producer keeps in flight. Only the built-in
-// handlers of Produce and OffsetCommit may exceed it, and only if nothing wraps or replaces them.
+// It equals the number of requests that an idempotent producer keeps in flight. Only a handler from
+// [SharingSyncs] may exceed it.
 const MaxOverlap = 5
 
 // Overlapping returns a handler that has opted in to overlapping requests. Its calls
 // receive a [Call.Overlap], provided that all middleware around it has opted in too. A type
 // that embeds the result does not inherit the opt-in. A wrapper should opt in only if
 // [Overlaps] is true for the handler that it wraps.
-func Overlapping(h Handler) Handler { return &overlapping{h} }
+func Overlapping(h Handler) Handler { return &overlapping{Handler: h} }
 
-// Overlaps reports whether h was returned by [Overlapping].
+// SharingSyncs is like [Overlapping], for a handler whose overlapping requests all wait for the same sync of the
+// store. As long as no middleware or other handler wraps the result, a connection may have more than [MaxOverlap] of
+// its small requests in progress.
+func SharingSyncs(h Handler) Handler { return &overlapping{Handler: h, sharesSyncs: true} }
+
+// Overlaps reports whether h was returned by [Overlapping] or [SharingSyncs].
 func Overlaps(h Handler) bool {
 	_, ok := h.(*overlapping)
 	return ok
 }
 
-type overlapping struct{ Handler }
+// SharesSyncs reports whether h was returned by [SharingSyncs].
+func SharesSyncs(h Handler) bool {
+	o, ok := h.(*overlapping)
+	return ok && o.sharesSyncs
+}
+
+type overlapping struct {
+	Handler
+	sharesSyncs bool
+}
 
 // Overlap coordinates a request with the other requests in progress on its connection. An
 // overlapping request has three phases:

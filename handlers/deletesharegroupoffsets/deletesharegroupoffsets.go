@@ -10,8 +10,8 @@ import (
 
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/core/security"
+	"github.com/iggykafka/gateway/core/topicadmin"
 	"github.com/iggykafka/gateway/internal/groups/share/shareapi"
-	"github.com/iggykafka/gateway/internal/replication/mirror"
 )
 
 // topicMemory is the memory that a topic takes in the response, in bytes.
@@ -46,7 +46,7 @@ func (d deleter) delete(ctx context.Context, call handler.Call, req *kmsg.Delete
 			// Fenced normally just calls the function. But a replica's request names its source in a
 			// tagged field, and takes effect only while the topic is a mirror of that source.
 			var existed bool
-			err = mirror.Fenced(ctx, d.Topics, topic, &t.UnknownTags, func() (err error) {
+			err = topicadmin.ChangeFenced(ctx, d.Topics, topic, &t.UnknownTags, func() (err error) {
 				// DeleteTopic deletes only the group's state for the topic.
 				existed, err = d.Service.DeleteTopic(ctx, req.GroupID, topic.ID)
 				return err

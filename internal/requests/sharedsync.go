@@ -2,8 +2,8 @@ package requests
 
 import "github.com/iggykafka/gateway/core/handler"
 
-// This file lets the handlers of Produce and OffsetCommit tell the server that more of a connection's requests may be in progress at once,
-// because they all wait for the same sync of the store.
+// This file lets the dispatcher tell the server that more of a connection's requests may be in progress at once,
+// because they all wait for the same sync of the store; see handler.SharingSyncs.
 //
 // A sync takes as long for many small requests as for one. A connection's throughput is therefore limited by how many
 // of its requests can wait for a sync together. The usual limit, handler.MaxOverlap, is enough for a client that puts

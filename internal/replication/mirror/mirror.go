@@ -8,7 +8,6 @@ import (
 
 	"github.com/iggykafka/gateway/core/record"
 	"github.com/iggykafka/gateway/core/topicconfig"
-	"github.com/iggykafka/gateway/internal/protocol"
 )
 
 // SourceConfig is the topic config that makes a new topic a mirror.
@@ -52,23 +51,17 @@ func AppendGap(dst []byte, from, to int64) []byte {
 	return dst
 }
 
-// sourceTag is the tagged field of a request's topic that holds the source. Kafka numbers its own
+// SourceTag is the tagged field of a request's topic that holds the source. Kafka numbers its own
 // from 0.
-const sourceTag = 20000
+const SourceTag = 20000
 
 // Mark makes the change of a topic conditional on the topic being a mirror of source. The tags are
 // those of the topic in OffsetCommit, CreatePartitions, AlterShareGroupOffsets or
 // DeleteShareGroupOffsets. An empty source sets no condition.
 func Mark(tags *kmsg.Tags, source string) {
 	if source != "" {
-		tags.Set(sourceTag, []byte(source))
+		tags.Set(SourceTag, []byte(source))
 	}
-}
-
-// Marked returns the source that [Mark] has set, or "".
-func Marked(tags *kmsg.Tags) (source string) {
-	value, _ := protocol.TaggedField(tags, sourceTag)
-	return string(value)
 }
 
 // KeepSource returns the change that makes a topic's other changes conditional on the topic being

@@ -10,6 +10,7 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/iggykafka/gateway/core/record"
+	"github.com/iggykafka/gateway/core/topicadmin"
 	"github.com/iggykafka/gateway/internal/replication/mirror"
 )
 
@@ -79,6 +80,6 @@ func TestMessagesRoundTrip(t *testing.T) {
 	mirror.Mark(&commit.Topics[1].UnknownTags, "s")
 	gotCommit := kmsg.OffsetCommitRequest{Version: 8}
 	require.NoError(t, gotCommit.ReadFrom(commit.AppendTo(nil)))
-	require.Empty(t, mirror.Marked(&gotCommit.Topics[0].UnknownTags))
-	require.Equal(t, "s", mirror.Marked(&gotCommit.Topics[1].UnknownTags))
+	require.Empty(t, topicadmin.MirrorSource(&gotCommit.Topics[0].UnknownTags))
+	require.Equal(t, "s", topicadmin.MirrorSource(&gotCommit.Topics[1].UnknownTags))
 }

@@ -4,7 +4,6 @@ import (
 	"context"
 
 	"github.com/google/uuid"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/iggykafka/gateway/core/backend"
 )
@@ -18,17 +17,4 @@ type Store interface {
 	// RaiseEpoch durably raises a partition's leader epoch above sourceEpoch, unless it is higher already. It may raise
 	// the epochs of the topic's other partitions too.
 	RaiseEpoch(ctx context.Context, p backend.Partition, source string, sourceEpoch int32) error
-}
-
-// Fenced calls change to change a topic. If the request's tags have a [Mark], it does so only while the topic is a
-// mirror of the marked source, and otherwise returns [backend.ErrNotMirror].
-func Fenced(ctx context.Context, topics backend.Topics, topic backend.Topic, tags *kmsg.Tags, change func() error) error {
-	source := Marked(tags)
-	if store, ok := backend.As[Store](topics); ok && source != "" {
-		return store.WhileMirror(ctx, topic.ID, source, change)
-	}
-	if source != "" && source != topic.Config.MirrorSource {
-		return backend.ErrNotMirror
-	}
-	return change()
 }
