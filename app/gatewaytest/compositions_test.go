@@ -260,7 +260,12 @@ func TestDocumentedCompositions(t *testing.T) {
 
 		// Coordinators in a test.
 		{
-			source: "README.md", name: "a Fake",
+			source: "README.md", name: "OverMemory",
+			options: with{gatewaytest.Coordinator(coordinatortest.OverMemory())},
+			checks:  checks(consumes, keepsMembers),
+		},
+		{
+			source: "coordinatortest.Fake", name: "a Fake",
 			options: with{gatewaytest.Coordinator(fakeWithGroup())},
 			checks:  checks(listsGroups("scripted")),
 		},

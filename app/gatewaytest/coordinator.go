@@ -8,8 +8,11 @@ import (
 	"go.uber.org/fx"
 	"go.uber.org/zap"
 
+	"testing"
+
 	"github.com/iggykafka/gateway"
 	"github.com/iggykafka/gateway/coordinator"
+	"github.com/iggykafka/gateway/coordinator/coordinatortest"
 	"github.com/iggykafka/gateway/coordinator/durable"
 	"github.com/iggykafka/gateway/internal/plugins/chain"
 	"github.com/iggykafka/gateway/plugin/jsonschema"
@@ -62,6 +65,13 @@ func (g graph) below(top fx.Option) graph {
 // decorated returns the coordinator inside the decorators of plugins.
 func (f *fixedCoordinator) decorated(decorators chain.In[coordinator.Coordinator]) (coordinator.Coordinator, error) {
 	return chain.Decorate(f.inner, decorators.Links)
+}
+
+// logUnsetCalls makes a Fake explain in t's log why it refuses a request.
+func (f *fixedCoordinator) logUnsetCalls(t testing.TB) {
+	if fake, ok := coordinator.As[*coordinatortest.Fake](f.inner); ok && fake != nil {
+		fake.LogTo(t)
+	}
 }
 
 // warnIfUnusable explains why the coordinator would fail every request. It does not fail the test, which

@@ -45,3 +45,17 @@ func TestUnusableCoordinatorIsExplained(t *testing.T) {
 	require.NotContains(t, logOfStart(startDurable(t)), "calls its Start method")
 	require.Contains(t, logOfStart(nil), "pass new(coordinatortest.Fake)")
 }
+
+func TestCallOfUnsetFunctionIsLogged(t *testing.T) {
+	t.Parallel()
+	linesAfterTwoJoins := func(fake *coordinatortest.Fake) int {
+		r := &recording{TB: t}
+		gatewaytest.Start(r, gatewaytest.Coordinator(fake))
+		for range 2 {
+			fake.Join(t.Context(), coordinator.JoinRequest{})
+		}
+		return strings.Count(r.logged(), "JoinFunc is not set")
+	}
+	require.Equal(t, 1, linesAfterTwoJoins(new(coordinatortest.Fake)))
+	require.Zero(t, linesAfterTwoJoins(coordinatortest.OverMemory()))
+}

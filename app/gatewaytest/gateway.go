@@ -88,6 +88,9 @@ func (g *Gateway) start() {
 	t.Helper()
 	var bound listeners
 	log := zaptest.NewLogger(t, zaptest.Level(zap.WarnLevel))
+	if s.coordinator != nil && g.addr == "" { // only at the first start
+		s.coordinator.logUnsetCalls(t)
+	}
 	parts := s.graph(log)
 	built, err := wiring.New(log, fxevent.NopLogger, parts.base, parts.list, fx.Options(parts.added...), fx.Populate(&bound))
 	if err != nil {

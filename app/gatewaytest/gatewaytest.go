@@ -2,7 +2,7 @@
 // in-memory store, on a free port of 127.0.0.1.
 //
 //	addr := gatewaytest.Start(t)
-//	addr := gatewaytest.Start(t, gatewaytest.Coordinator(&coordinatortest.Fake{...}))
+//	addr := gatewaytest.Start(t, gatewaytest.Coordinator(coordinatortest.OverMemory()))
 //	addr := gatewaytest.Start(t, gatewaytest.Iggy("127.0.0.1:8090", "orders"))
 //	addr := gatewaytest.Start(t, mykey.Module, gatewaytest.Config(func(c *app.Config) { c.NodeID = 7 }))
 //
@@ -83,6 +83,8 @@ func Plugins(modules ...fx.Option) fx.Option {
 
 // Coordinator replaces the gateway's group coordinator with c, also in a list that [Plugins] gives. Plugins
 // can still wrap c with their decorators, and an fx.Decorate gets the result.
+//
+// To change only some of a coordinator's responses, pass a Fake from coordinatortest.OverMemory.
 //
 // The gateway neither configures, starts nor stops c, and [Gateway.Restart] leaves its groups as they are.
 // That matters for a real coordinator, as the example shows:

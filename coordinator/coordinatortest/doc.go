@@ -1,6 +1,7 @@
 // Package coordinatortest provides test doubles and a conformance suite for group coordinators.
 //
-//   - [Fake] is a coordinator with scripted results, for handler tests.
+//   - [Fake] is a coordinator with scripted results. [OverMemory] returns one that is a real coordinator, except
+//     for the methods that a test overrides.
 //
 //   - [Ledger] stores the groups of a durable coordinator in memory.
 //

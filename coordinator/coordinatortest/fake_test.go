@@ -11,6 +11,7 @@ import (
 
 	"github.com/iggykafka/gateway/coordinator"
 	"github.com/iggykafka/gateway/coordinator/coordinatortest"
+	"github.com/iggykafka/gateway/coordinator/memory"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -76,4 +77,23 @@ func TestModuleProvidesTheCoordinator(t *testing.T) {
 	app := fxtest.New(t, fx.NopLogger, coordinatortest.Module(want), fx.Populate(&got))
 	app.RequireStart().RequireStop()
 	require.Same(t, want, got)
+}
+
+func TestFakeOverMemoryConforms(t *testing.T) {
+	coordinatortest.Conform(t, func(_ *testing.T, cfg coordinator.Config) coordinator.Coordinator {
+		return &coordinatortest.Fake{Real: memory.New(cfg)}
+	})
+}
+
+func TestFunctionOverridesReal(t *testing.T) {
+	t.Parallel()
+	f, beat := coordinatortest.OverMemory(), coordinator.HeartbeatRequest{Group: "g", MemberID: "m"}
+	require.Equal(t, coordinator.UnknownMemberID, f.Heartbeat(t.Context(), beat))
+	f.HeartbeatFunc = func(context.Context, coordinator.HeartbeatRequest) coordinator.Code { return coordinator.None }
+	require.Equal(t, coordinator.None, f.Heartbeat(t.Context(), beat))
+
+	_, found := coordinator.As[coordinator.ConsumerGroups](f)
+	require.True(t, found)
+	_, found = coordinator.As[coordinator.ConsumerGroups](new(coordinatortest.Fake))
+	require.False(t, found)
 }

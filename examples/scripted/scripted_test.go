@@ -8,33 +8,34 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/iggykafka/gateway/app/gatewaytest"
 	"github.com/iggykafka/gateway/coordinator"
 	"github.com/iggykafka/gateway/coordinator/coordinatortest"
 )
 
-func TestRebalance(t *testing.T) {
-	fake := &coordinatortest.Fake{HeartbeatFunc: func(context.Context, coordinator.HeartbeatRequest) coordinator.Code {
-		return coordinator.RebalanceInProgress
-	}}
-	addr := gatewaytest.Start(t, gatewaytest.Coordinator(fake))
-	require.ErrorIs(t, sendHeartbeat(t, addr), kerr.RebalanceInProgress)
+func TestRefusedCommit(t *testing.T) {
+	groups := coordinatortest.OverMemory()
+	groups.CheckCommitFunc = func(context.Context, coordinator.HeartbeatRequest) coordinator.Code {
+		return coordinator.IllegalGeneration
+	}
+	addr := gatewaytest.Start(t, gatewaytest.Coordinator(groups))
+	require.ErrorIs(t, consumeAndCommit(t, addr), kerr.IllegalGeneration)
 }
 
-// sendHeartbeat returns the Kafka error with which a gateway responds to a heartbeat.
-func sendHeartbeat(t *testing.T, addr string) error {
-	client, err := kgo.NewClient(kgo.SeedBrokers(addr))
+// consumeAndCommit is the application under test. It consumes one record in a group, and returns its commit's error.
+func consumeAndCommit(t *testing.T, addr string) error {
+	client, err := kgo.NewClient(kgo.SeedBrokers(addr), kgo.AllowAutoTopicCreation(), kgo.DefaultProduceTopic("orders"),
+		kgo.ConsumerGroup("billing"), kgo.ConsumeTopics("orders"), kgo.DisableAutoCommit())
 	require.NoError(t, err)
 	defer client.Close()
-	heartbeat := kmsg.HeartbeatRequest{Group: "orders", MemberID: "me"}
-	resp, err := heartbeat.RequestWith(t.Context(), client)
-	require.NoError(t, err)
-	return kerr.ErrorForCode(resp.ErrorCode)
+	require.NoError(t, client.ProduceSync(t.Context(), kgo.StringRecord("order")).FirstErr())
+	fetches := client.PollRecords(t.Context(), 1)
+	require.NoError(t, fetches.Err())
+	return client.CommitRecords(t.Context(), fetches.Records()...)
 }
 
-// A consumer rejoins its group when a heartbeat reports a rebalance.
+// A consumer rejoins its group when a heartbeat reports a rebalance. This Fake has no real coordinator behind it.
 func TestConsumerJoinsAgain(t *testing.T) {
 	joins := make(chan coordinator.JoinRequest, 100)
 	fake := &coordinatortest.Fake{
