@@ -32,14 +32,16 @@
 // # Packages for plugins
 //
 // Most plugins need only a few of these. Each package in the directory handlers serves one Kafka
-// API. The other public packages exist for the gateway itself.
+// API, and you can copy most of them into your module; see core/handler/README.md. The other public
+// packages exist for such copies and for the gateway itself.
 //
 // A program that follows the manual, the examples and the comments of the packages below keeps working
 // with the next release, unless that release gives an upgrade step. Any other exported name may change.
 //
 // To run a gateway:
 //
-//   - [github.com/iggykafka/gateway] lists the standard modules. A program may use the Module of any package there.
+//   - [github.com/iggykafka/gateway] lists the standard modules. A program may use the Module or Candidate of
+//     any package there, and its configuration.
 //   - [github.com/iggykafka/gateway/app] turns a list of modules into a program.
 //   - [github.com/iggykafka/gateway/app/gatewaytest] starts a gateway in a test.
 //

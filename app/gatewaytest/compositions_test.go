@@ -34,6 +34,7 @@ import (
 	"github.com/iggykafka/gateway/core/server"
 	"github.com/iggykafka/gateway/core/telemetry"
 	"github.com/iggykafka/gateway/core/tracing"
+	"github.com/iggykafka/gateway/handlers/listgroups"
 	"github.com/iggykafka/gateway/internal/scaleout/peer/peertest"
 	"github.com/iggykafka/gateway/plugin"
 	"github.com/iggykafka/gateway/plugin/jsonschema"
@@ -164,6 +165,11 @@ func TestDocumentedCompositions(t *testing.T) {
 			source: "README.md", name: "a Replacement",
 			options: with{plugin.New("mine", replaceListGroups)},
 			checks:  checks(consumes, listsGroups("replaced")),
+		},
+		{
+			source: "core/handler/README.md", name: "a handler's Module after Without",
+			options: with{list(gateway.Plugins(gateway.Without(kmsg.ListGroups)), listgroups.Module)},
+			checks:  checks(consumes, listsGroups("readers")),
 		},
 		{
 			source: "core/handler/README.md", name: "Replace",
