@@ -19,6 +19,8 @@ import (
 // threeNodes is a storage cluster whose nodes are all unreachable, which does not matter.
 type threeNodes struct{ backend.Topics }
 
+func (threeNodes) ReplicationFactor(uuid.UUID) (int16, bool) { return 0, false }
+
 func (threeNodes) StorageNodes() backend.StorageNodes { return make(backend.StorageNodes, 3) }
 
 func TestReplicationFactorUpToTheClusterSize(t *testing.T) {

@@ -15,7 +15,7 @@ import (
 )
 
 // remote is a store in which partition n ends at offset n, and takes 3−n seconds to say so.
-type remote struct{ backend.Backend }
+type remote struct{ backend.Basic }
 
 func (remote) Concurrency(backend.Logs) backend.Concurrency { return backend.Concurrency{Reads: 8} }
 
@@ -33,7 +33,7 @@ func TestSearchesPartitionsAtOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		began := time.Now()
 		req := request(7, ask{"a", 0, -1}, ask{"a", 9, -1}, ask{"a", 1, -1}, ask{"a", 2, -1})
-		resp, err := listoffsets.New(remote{}).Handle(t.Context(), handler.Call{}, req)
+		resp, err := listoffsets.New(backend.Complete(remote{})).Handle(t.Context(), handler.Call{}, req)
 		require.NoError(t, err)
 		require.Equal(t, 3*time.Second, time.Since(began))
 		var offsets []int64

@@ -25,9 +25,9 @@ type watchedStore struct {
 	attempts, watches atomic.Int64
 }
 
-func (s *watchedStore) Bounds(ctx context.Context, p backend.Partition) (backend.Bounds, error) {
+func (s *watchedStore) Stable(ctx context.Context, p backend.Partition) (backend.Stable, error) {
 	s.attempts.Add(1)
-	return s.Backend.Bounds(ctx, p)
+	return s.Backend.Stable(ctx, p)
 }
 
 func (s *watchedStore) Watch(ps []backend.Partition) (<-chan struct{}, func()) {

@@ -5,6 +5,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/google/uuid"
+
 	"github.com/iggykafka/gateway/admin/console"
 	"github.com/iggykafka/gateway/core/backend"
 )
@@ -13,6 +15,8 @@ type replicated struct {
 	console.Store
 	nodes backend.StorageNodes
 }
+
+func (replicated) ReplicationFactor(uuid.UUID) (int16, bool) { return 0, false }
 
 func (r replicated) StorageNodes() backend.StorageNodes { return r.nodes }
 
