@@ -3,7 +3,8 @@
 // supported APIs. The pages that show what ACLs protect can be off; see [Sensitive]. It is
 // read-only unless it has [Actions].
 //
-// This package is for programs that list their modules themselves, instead of gateway.Admin().
+// This package is for programs that list their modules themselves, instead of gateway.Admin(). Only [Module] and the
+// names that the manual shows are promised to stay.
 //
 // Pages are rendered by the server and work without JavaScript. A small script refreshes the live
 // page, follows a topic and remembers the colour scheme. All assets are embedded, so no page

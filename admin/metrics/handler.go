@@ -1,8 +1,9 @@
 // Package metrics serves the gateway's Prometheus metrics, and collects those
 // that the request path does not: groups and consumer lag.
 //
-// This package is for programs that list their modules themselves. A plugin adds its metrics
-// through the prometheus.Registerer that fx supplies.
+// This package is for programs that list their modules themselves. A plugin adds its metrics through the
+// prometheus.Registerer that fx supplies. Only [Module], [Config] and the names that the manual shows are promised to
+// stay.
 package metrics
 
 import (

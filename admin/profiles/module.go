@@ -1,7 +1,8 @@
 // Package profiles serves Go runtime profiles under /debug/pprof/ for go tool
 // pprof, if admin.pprof is on.
 //
-// This package is for programs that list their modules themselves, instead of gateway.Admin().
+// This package is for programs that list their modules themselves, instead of gateway.Admin(). Only [Module] and the
+// names that the manual shows are promised to stay.
 package profiles
 
 import (

@@ -2,8 +2,8 @@
 // topics, groups, offsets, transactions, ACLs, users, quotas and schemas. Its commands are ordinary
 // Kafka clients, so they work against the gateway and against any Kafka broker.
 //
-// This package is for package app, which adds these commands to every program; plugins do not need
-// it.
+// This package is for package app, which adds these commands to every program. It is not for plugins: the commands
+// keep working as the manual describes, but any Go name here may change.
 //
 // Each command prints a table, or one JSON document with --json. If the cluster rejects a request,
 // the command returns an error and exits with code 1. The parts of the request that succeeded are

@@ -3,7 +3,7 @@
 // which settings can lose data, that clocks agree, and that the machine's limits fit the
 // configuration.
 //
-// This package is for the doctor command of package app; plugins do not need it.
+// This package is for the doctor command of package app. It is not for plugins, and any Go name here may change.
 //
 // All checks are read-only.
 package doctor

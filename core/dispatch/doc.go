@@ -3,7 +3,8 @@
 // validates and decodes the body, calls the handler and encodes the result.
 //
 // This package is for the gateway's own server, and for programs that list their modules themselves. Such a program
-// needs only [Module]. Plugins add middleware with plugin.Around.
+// needs only [Module]. Plugins add middleware with plugin.Around. Only [Module] and the names that the manual shows
+// are promised to stay.
 //
 // Module builds a [Table] from the handlers, and a [Dispatcher] from that. The server keeps a [Caller] for each
 // connection, calls [Dispatcher.Dispatch] for each request, and writes and releases the [Response]. The interfaces

@@ -5,8 +5,9 @@
 // # What a plugin needs
 //
 // Most plugins need nothing here, because a handler never sees a connection. This package is for programs that
-// configure listeners in Go, with [Config] and [ListenerConfig], or need the addresses that a gateway has
-// bound. For those, ask fx for the [*Server], and call [Server.Addr] or [Server.Bound] after it has started.
+// configure listeners in Go, with [Config] and [ListenerConfig], or need the addresses that a gateway has bound. For
+// those, ask fx for the [*Server], and call [Server.Addr] or [Server.Bound] after it has started. Only [Module],
+// [Config], [ListenerConfig], [Server.Addr], [Server.Bound] and the names that the manual shows are promised to stay.
 //
 // The following sections describe the server's own behavior and limits. Only "Overlapping requests" affects how
 // a plugin is called, and only if the plugin opts in.

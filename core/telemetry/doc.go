@@ -1,8 +1,8 @@
 // Package telemetry receives the metrics of clients (KIP-714) and exports them as a bounded number of Prometheus
 // series.
 //
-// This package is for the handlers of the two telemetry APIs, and for programs that list their
-// modules themselves.
+// This package is for the handlers of the two telemetry APIs, and for programs that list their modules themselves.
+// Only [Module], [Config] and the names that the manual shows are promised to stay.
 //
 // A client first asks for its subscription, which says which metrics the operator wants and how often. It then pushes
 // those metrics at that interval. A [Store] accepts or refuses these requests as a Kafka 4.4 broker does, and decodes

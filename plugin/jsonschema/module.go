@@ -1,7 +1,8 @@
 // Package jsonschema is a plugin that validates produced record values against JSON Schemas
 // in local files. It does nothing until plugins.jsonschema.rules has an entry.
 //
-// This package is for programs that list their modules themselves, instead of gateway.Plugins().
+// This package is for programs that list their modules themselves, instead of gateway.Plugins(). Only [Module] and
+// the names that the manual shows are promised to stay.
 //
 // Files are UTF-8, or UTF-16 with a byte order mark. A number in a schema or a value may have 400
 // characters, and an exponent of three digits. The ID in the prefix of a framed value is not checked.

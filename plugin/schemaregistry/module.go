@@ -2,7 +2,8 @@
 // Protobuf or JSON schemas in a Confluent-compatible registry. It does nothing until
 // plugins.schemaregistry.topics is set.
 //
-// This package is for programs that list their modules themselves, instead of gateway.Plugins().
+// This package is for programs that list their modules themselves, instead of gateway.Plugins(). Only [Module] and
+// the names that the manual shows are promised to stay.
 //
 // Strings must be UTF-8, and a Protobuf message needs its required fields. For the subject strategies,
 // the record name of a JSON Schema is its title.

@@ -1,7 +1,8 @@
 // Package acls is the authorizer that uses access control lists, like Kafka's
 // StandardAuthorizer (KIP-11, KIP-290, KIP-679, KIP-1276).
 //
-// This package is for programs that list their modules themselves, instead of gateway.Security().
+// This package is for programs that list their modules themselves, instead of gateway.Security(). Only [Candidate],
+// [Config] and the names that the manual shows are promised to stay.
 //
 // An ACL allows or denies one operation, for a principal and a host, on the
 // resources that its pattern matches: one name, all names with a prefix, or,

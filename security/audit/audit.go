@@ -5,8 +5,8 @@
 // too. It is not counted as a failure, so that an outage of the service that
 // verifies passwords does not look like a brute-force attack.
 //
-// This package is for programs that list their modules themselves, instead of
-// gateway.Security().
+// This package is for programs that list their modules themselves, instead of gateway.Security(). Only [Module],
+// [Config] and the names that the manual shows are promised to stay.
 //
 // Clients control how often these events occur, and much of their content. Lines
 // are therefore rate limited, per event type and per IP address. Changes that
@@ -114,7 +114,7 @@ func (a *Audit) ConnectionRefused(who security.Requester, reason error) {
 		reasonField(reason), zap.String("listener", who.Listener), clientText("host", who.Host))...)
 }
 
-// Changed implements security.ChangeAudit. It records an administrative change. Only the lines
+// Changed implements security.Audit. It records an administrative change. Only the lines
 // about rejected changes are rate limited.
 func (a *Audit) Changed(who security.Requester, api kmsg.Key, c security.Change) {
 	var fields []zap.Field

@@ -1,7 +1,8 @@
 // Package iggypermissions is the authorizer "iggy": a client has the permissions of the Iggy user
 // with the same name. Iggy is the streaming server in which the gateway stores its topics.
 //
-// This package is for programs that list their modules themselves, instead of gateway.Security().
+// This package is for programs that list their modules themselves, instead of gateway.Security(). Only [Candidate],
+// [Config] and the names that the manual shows are promised to stay.
 //
 // The gateway looks up users with its own Iggy account, which needs the permission read_users.
 // Results are cached for [Config.CacheTime] and refreshed in the background before they expire, so

@@ -2,7 +2,8 @@
 // using their Iggy names and passwords. It is selected by setting
 // sasl.plain.passwords to "iggy".
 //
-// This package is for programs that list their modules themselves, instead of gateway.Security().
+// This package is for programs that list their modules themselves, instead of gateway.Security(). Only [Candidate],
+// [Config] and the names that the manual shows are promised to stay.
 //
 // Only the server can check a password, so each check is an Iggy login on a separate connection. A
 // login blocks a thread of the server for about 30 ms, and that thread also serves messages. Checks

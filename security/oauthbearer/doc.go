@@ -1,7 +1,8 @@
 // Package oauthbearer implements SASL/OAUTHBEARER (RFC 7628, KIP-255, KIP-768):
 // the client presents a signed JSON Web Token from an identity provider.
 //
-// This package is for programs that list their modules themselves, instead of gateway.Security().
+// This package is for programs that list their modules themselves, instead of gateway.Security(). Only [Module],
+// [Config] and the names that the manual shows are promised to stay.
 //
 // A token is valid if it is signed with an allowed algorithm and a key from the
 // provider's JSON Web Key Set (JWKS), has not expired, and has the expected

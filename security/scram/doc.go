@@ -1,7 +1,8 @@
 // Package scram implements SASL/SCRAM-SHA-256 and SCRAM-SHA-512 (RFC 5802, RFC
 // 7677) as Kafka does (KIP-84).
 //
-// This package is for programs that list their modules themselves, instead of gateway.Security().
+// This package is for programs that list their modules themselves, instead of gateway.Security(). Only [Module] and
+// the names that the manual shows are promised to stay.
 //
 // github.com/xdg-go/scram runs the conversation. This package adds Kafka's
 // rules:

@@ -1,6 +1,7 @@
 // Package ssl provides TLS for listeners: the protocols SSL and SASL_SSL.
 //
-// This package is for programs that list their modules themselves, instead of gateway.Security().
+// This package is for programs that list their modules themselves, instead of gateway.Security(). Only [Module],
+// [Config] and the names that the manual shows are promised to stay.
 //
 // A listener presents a certificate and, depending on tls.client_auth, requests
 // one from clients (mutual TLS). Kafka's mapping rules turn the subject of a

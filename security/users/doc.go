@@ -3,8 +3,8 @@
 // operator lists them in a users file, which bootstraps the first
 // administrator.
 //
-// This package is for programs that list their modules themselves, and for plugins that replace
-// the store of credentials.
+// This package is for programs that list their modules themselves, and for plugins that replace the store of
+// credentials. Only [Module], [Config] and the names that the manual shows are promised to stay.
 //
 // The [Store] serves authentication from memory. A client's change takes effect
 // only after it is written to the backend. That write is atomic, so after a
