@@ -72,7 +72,7 @@ func (f *Faults) Add(t testing.TB, fault Fault) *FaultRule {
 // FaultRule is a [Fault] that has been added to a gateway.
 type FaultRule struct {
 	rules *faults.Rules
-	added *faults.Added
+	added *faults.AcceptedRule
 }
 
 // Fired returns the number of requests that the rule has acted on.

@@ -70,7 +70,7 @@ func (in injector) handle(ctx context.Context, call handler.Call, req kmsg.Reque
 		// The request may retry a batch that was stored although a rule reported an error; see stored.go.
 		x.next = restoreWithheld(in.withheld, produce, next)
 	}
-	return x.apply(ctx, in.list.matching(func(a *Added) bool { return a.rule.API == everyAPI || a.key == req.Key() }))
+	return x.apply(ctx, in.list.matching(func(a *AcceptedRule) bool { return a.rule.API == everyAPI || a.key == req.Key() }))
 }
 
 // exchange is one request on its way through the rules.
@@ -85,7 +85,7 @@ type exchange struct {
 }
 
 // apply passes the request through the rules, and then to the handler.
-func (x exchange) apply(ctx context.Context, rules []*Added) (kmsg.Response, error) {
+func (x exchange) apply(ctx context.Context, rules []*AcceptedRule) (kmsg.Response, error) {
 	for i, a := range rules {
 		if !a.active() {
 			continue
@@ -121,7 +121,7 @@ func (x exchange) selectedBy(ctx context.Context, r Rule) (topics []string, sele
 }
 
 // fire does what a rule says. rest applies the remaining rules and the handler.
-func (x exchange) fire(ctx context.Context, a *Added, topics []string, rest plugin.Next[kmsg.Response]) (kmsg.Response, error) {
+func (x exchange) fire(ctx context.Context, a *AcceptedRule, topics []string, rest plugin.Next[kmsg.Response]) (kmsg.Response, error) {
 	if a.rule.After {
 		return x.fireAfter(ctx, a, topics, rest)
 	}
@@ -150,7 +150,7 @@ func (x exchange) fire(ctx context.Context, a *Added, topics []string, rest plug
 }
 
 // fireAfter lets the request be applied, and then delays, fails or loses its response.
-func (x exchange) fireAfter(ctx context.Context, a *Added, topics []string, rest plugin.Next[kmsg.Response]) (resp kmsg.Response, err error) {
+func (x exchange) fireAfter(ctx context.Context, a *AcceptedRule, topics []string, rest plugin.Next[kmsg.Response]) (resp kmsg.Response, err error) {
 	if a.code != nil {
 		resp, err = x.failStored(ctx, a, topics, rest)
 	} else {
@@ -168,7 +168,7 @@ func (x exchange) fireAfter(ctx context.Context, a *Added, topics []string, rest
 }
 
 // delay waits until the rule's delay has passed, or the rule is cleared.
-func (x exchange) delay(ctx context.Context, a *Added) error {
+func (x exchange) delay(ctx context.Context, a *AcceptedRule) error {
 	if a.rule.Delay == 0 {
 		return nil
 	}
@@ -190,7 +190,7 @@ func (x exchange) delay(ctx context.Context, a *Added) error {
 }
 
 // errorResponse fails all of req with the rule's error. If the response would not show it, the connection is closed.
-func (x exchange) errorResponse(ctx context.Context, a *Added, req kmsg.Request) (kmsg.Response, error) {
+func (x exchange) errorResponse(ctx context.Context, a *AcceptedRule, req kmsg.Request) (kmsg.Response, error) {
 	resp, err := plugin.ErrorResponse[kmsg.Response](ctx, x.call, req, a.code, fmt.Sprintf("Injected by fault rule %d.", a.id))
 	if err != nil {
 		return nil, err
@@ -209,7 +209,7 @@ func failsWhole(resp kmsg.Response) bool {
 }
 
 // disconnect returns an error that closes the connection, and that the server logs only at debug level.
-func (a *Added) disconnect(why error) error {
+func (a *AcceptedRule) disconnect(why error) error {
 	return &handler.Refusal{Err: fmt.Errorf("fault rule %d: %w", a.id, why)}
 }
 

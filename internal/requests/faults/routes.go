@@ -30,8 +30,8 @@ func (a api) routes() []admin.Route {
 		route("POST "+Path, a.add),
 		route("GET "+Path, a.list),
 		route("DELETE "+Path, a.clearAll),
-		route("GET "+Path+"/{id}", a.withRule(func(*Added) {})),
-		route("DELETE "+Path+"/{id}", a.withRule(func(rule *Added) { a.rules.Clear(rule) })),
+		route("GET "+Path+"/{id}", a.withRule(func(*AcceptedRule) {})),
+		route("DELETE "+Path+"/{id}", a.withRule(func(rule *AcceptedRule) { a.rules.Clear(rule) })),
 	}
 }
 
@@ -60,7 +60,7 @@ func (a api) clearAll(w http.ResponseWriter, _ *http.Request) {
 }
 
 // withRule passes the rule that the path names to do, and responds with its status.
-func (a api) withRule(do func(*Added)) http.HandlerFunc {
+func (a api) withRule(do func(*AcceptedRule)) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		for _, rule := range a.rules.All() {
 			if strconv.Itoa(rule.id) == r.PathValue("id") {
@@ -90,7 +90,7 @@ func readRule(body io.Reader) (rule Rule, err error) {
 	return rule, nil
 }
 
-func statusOf(rules []*Added) []Status {
+func statusOf(rules []*AcceptedRule) []Status {
 	all := make([]Status, len(rules))
 	for i, rule := range rules {
 		all[i] = rule.Status()

@@ -53,7 +53,7 @@ func (d *Duration) UnmarshalText(text []byte) error {
 }
 
 // compile checks a rule against the APIs that a gateway serves, and looks up the names in it.
-func (r Rule) compile(served *dispatch.Table) (*Added, error) {
+func (r Rule) compile(served *dispatch.Table) (*AcceptedRule, error) {
 	if r.Partition != nil {
 		r.Partition = new(*r.Partition) // the caller may reuse its variable
 	}
@@ -61,7 +61,7 @@ func (r Rule) compile(served *dispatch.Table) (*Added, error) {
 		if r.Topic != "" || r.Group != "" || r.Error != "" {
 			return nil, errors.New("api: a rule for every API can only close or delay; name one API to use topic, group or error")
 		}
-		return &Added{rule: r, cleared: make(chan struct{})}, r.checkFields()
+		return &AcceptedRule{rule: r, cleared: make(chan struct{})}, r.checkFields()
 	}
 	key, err := findAPI(served, r.API)
 	if err != nil {
@@ -71,7 +71,7 @@ func (r Rule) compile(served *dispatch.Table) (*Added, error) {
 	if err := cmp.Or(r.checkAPI(served.Handler(key).NewRequest()), r.checkFields()); err != nil {
 		return nil, err
 	}
-	added := &Added{rule: r, key: key, cleared: make(chan struct{})}
+	added := &AcceptedRule{rule: r, key: key, cleared: make(chan struct{})}
 	if r.Error != "" {
 		added.code, err = findError(r.Error)
 	}

@@ -11,8 +11,8 @@ import (
 	"github.com/iggykafka/gateway/core/dispatch"
 )
 
-// Added is a rule that a gateway has accepted.
-type Added struct {
+// AcceptedRule is a rule that a gateway has accepted.
+type AcceptedRule struct {
 	id   int
 	rule Rule
 	key  int16       // unused in a rule for every API
@@ -30,7 +30,7 @@ type Status struct {
 }
 
 // Status returns the rule with its ID, and how often it has fired. It works after Clear too.
-func (a *Added) Status() Status {
+func (a *AcceptedRule) Status() Status {
 	fired := max(0, int(a.selected.Load())-a.rule.Skip)
 	if a.rule.Times > 0 {
 		fired = min(fired, a.rule.Times)
@@ -39,13 +39,13 @@ func (a *Added) Status() Status {
 }
 
 // fires counts a request that the rule has selected, and reports whether the rule acts on it.
-func (a *Added) fires() bool {
+func (a *AcceptedRule) fires() bool {
 	n := int(a.selected.Add(1)) - a.rule.Skip
 	return n > 0 && (a.rule.Times == 0 || n <= a.rule.Times)
 }
 
 // active reports whether the rule can still fire.
-func (a *Added) active() bool {
+func (a *AcceptedRule) active() bool {
 	select {
 	case <-a.cleared:
 		return false
@@ -58,13 +58,13 @@ func (a *Added) active() bool {
 // the dispatch table, because the middleware is a part of that table.
 type list struct {
 	mu     sync.Mutex
-	all    []*Added
+	all    []*AcceptedRule
 	lastID int
 }
 
 func newList() *list { return new(list) }
 
-func (l *list) add(a *Added) {
+func (l *list) add(a *AcceptedRule) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.lastID++
@@ -73,7 +73,7 @@ func (l *list) add(a *Added) {
 }
 
 // remove reports whether the rule was in the list.
-func (l *list) remove(a *Added) bool {
+func (l *list) remove(a *AcceptedRule) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	i := slices.Index(l.all, a)
@@ -84,7 +84,7 @@ func (l *list) remove(a *Added) bool {
 }
 
 // matching returns a copy of a part of the list.
-func (l *list) matching(wanted func(*Added) bool) (found []*Added) {
+func (l *list) matching(wanted func(*AcceptedRule) bool) (found []*AcceptedRule) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for _, a := range l.all {
@@ -108,7 +108,7 @@ func newRules(l *list, served *dispatch.Table, log *zap.Logger) *Rules {
 }
 
 // Add applies a rule to the requests that arrive from now on. The error says why it could never fire.
-func (r *Rules) Add(rule Rule) (*Added, error) {
+func (r *Rules) Add(rule Rule) (*AcceptedRule, error) {
 	added, err := rule.compile(r.served)
 	if err != nil {
 		return nil, err
@@ -119,15 +119,15 @@ func (r *Rules) Add(rule Rule) (*Added, error) {
 }
 
 // All returns the rules that have not been cleared, including those that have fired their last time.
-func (r *Rules) All() []*Added {
-	return r.list.matching(func(*Added) bool { return true })
+func (r *Rules) All() []*AcceptedRule {
+	return r.list.matching(func(*AcceptedRule) bool { return true })
 }
 
 // Active returns the number of rules that can still fire.
-func (r *Rules) Active() int { return len(r.list.matching((*Added).active)) }
+func (r *Rules) Active() int { return len(r.list.matching((*AcceptedRule).active)) }
 
 // Clear removes rules, and releases the requests that they delay.
-func (r *Rules) Clear(rules ...*Added) {
+func (r *Rules) Clear(rules ...*AcceptedRule) {
 	for _, a := range slices.Backward(rules) { // so that a released request meets none of the newer ones
 		if r.list.remove(a) {
 			close(a.cleared)

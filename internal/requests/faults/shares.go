@@ -13,7 +13,7 @@ import (
 // failShare fails a ShareFetch or ShareAcknowledge request. If the error is on the partitions, and not on the whole
 // response, the client goes on to its session's next epoch. The handler has to advance the epoch too, so it still gets
 // the request, emptied so that it acknowledges and acquires nothing.
-func (x exchange) failShare(ctx context.Context, a *Added) (kmsg.Response, error) {
+func (x exchange) failShare(ctx context.Context, a *AcceptedRule) (kmsg.Response, error) {
 	failed, err := x.errorResponse(ctx, a, x.whole)
 	if err != nil || failsWhole(failed) {
 		return failed, err

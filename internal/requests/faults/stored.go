@@ -35,7 +35,7 @@ type batchKey struct {
 type withheldResults = lru.Cache[batchKey, kmsg.ProduceResponseTopicPartition]
 
 // failStored lets a Produce request be applied, and replaces each success that the rule selects with its error.
-func (x exchange) failStored(ctx context.Context, a *Added, names []string, rest plugin.Next[kmsg.Response]) (kmsg.Response, error) {
+func (x exchange) failStored(ctx context.Context, a *AcceptedRule, names []string, rest plugin.Next[kmsg.Response]) (kmsg.Response, error) {
 	taken, _ := a.rule.split(x.sent, names)
 	batches := batchesOf(taken.(*kmsg.ProduceRequest))
 	failed, err := x.errorResponse(ctx, a, taken)

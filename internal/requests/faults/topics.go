@@ -19,7 +19,7 @@ func failsByTopic(req kmsg.Request) bool {
 
 // failTopics takes what the rule selects out of the request, so that it is not applied, and adds it to the
 // response with the rule's error. names has the name of each topic in x.whole, if the rule has a topic.
-func (x exchange) failTopics(ctx context.Context, a *Added, names []string, rest plugin.Next[kmsg.Response]) (kmsg.Response, error) {
+func (x exchange) failTopics(ctx context.Context, a *AcceptedRule, names []string, rest plugin.Next[kmsg.Response]) (kmsg.Response, error) {
 	taken, left := a.rule.split(x.whole, names)
 	failed, err := x.errorResponse(ctx, a, taken)
 	if err != nil || failsWhole(failed) {
