@@ -93,29 +93,12 @@ func (g *graph) explain(err error) error {
 		}
 		return fmt.Errorf("%s: %w", g.failed.owner(), root)
 	}
-	root = asClashOfHandlers(root)
 	if c, ok := errors.AsType[clash](root); ok {
 		for _, group := range c.groups {
 			root = g.withContributors(root, group)
 		}
 	}
 	return root
-}
-
-// asClashOfHandlers recognizes the error of the dispatcher's table by its text.
-func asClashOfHandlers(err error) error {
-	handlers := Group{Name: "gateway.handlers", What: "added handlers"}
-	replacements := Group{Name: "gateway.replacements", What: "replacements"}
-	switch text := err.Error(); {
-	case strings.Contains(text, "more than one replacement"):
-		replacements.AllModules, replacements.Advice = true, "to wrap one API more than once, use plugin.Around"
-		return Clash(err, replacements, handlers)
-	case strings.Contains(text, "replaces nothing"):
-		return Clash(err, replacements, handlers)
-	case strings.Contains(text, "invalid set of handlers"):
-		return Clash(err, handlers)
-	}
-	return err
 }
 
 // withContributors adds a line to err that names who contributes to a group, if anybody does.
