@@ -57,7 +57,7 @@ var clientLoads = []clientLoad{
 	{"monitor", []int{1000}, monitoring},
 }
 
-// lightRate is the number of requests per second that the light loads send. Most sites have no more.
+// lightRate is the number of requests per second that the light loads send.
 const lightRate = 1500
 
 // atLightRate returns a load with the same operations at lightRate. The server's threads then sleep

@@ -58,7 +58,7 @@ func (d *formatsRun) addServerFlags(flags *flag.FlagSet) (iggy, kafka *string) {
 	flags.StringVar(&d.baseline, "baseline", "", "another kafka-gateway binary to compare it with")
 	servers := fmt.Sprintf("comma-separated servers: %s (default %s)", strings.Join(formatServers, ", "), strings.Join(d.servers, ","))
 	flags.Func("servers", servers, oneOrMore(&d.servers, setOf(formatServers)))
-	flags.BoolVar(&d.fsync, "fsync", false, "give the gateways fsync, without TLS and SCRAM")
+	flags.BoolVar(&d.fsync, "fsync", true, "let the gateways call fsync, as they do by default")
 	d.production.addFlags(flags)
 	return flags.String("iggy", "", "iggy-server binary, 0.9"), flags.String("kafka", "", "address of a Kafka broker on this machine")
 }

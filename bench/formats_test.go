@@ -32,8 +32,7 @@ func TestFormatRows(t *testing.T) {
 	require.InDelta(t, 0.2, got["disk for zstd 1 MB"], 0.15, "the records are stored compressed")
 }
 
-// Kafka runs without fsync, so the gateways' defaults would make the comparison unfair.
-func TestGatewaysSyncOnlyOnRequest(t *testing.T) {
+func TestFlagDecidesWhetherGatewaysSync(t *testing.T) {
 	for fsync, want := range map[bool][2]string{false: {"false", "write"}, true: {"true", "fsync"}} {
 		d := formatsRun{fsync: fsync}
 		d.gateway = "false" // a program that exits at once

@@ -28,6 +28,7 @@ func measurements() []measurement {
 		{name: "throughput", run: throughput},
 		{name: "latency", run: latency},
 		{name: "transactions", run: transactions, optIn: true},
+		{name: "waits", run: waits, optIn: true},
 		{name: "stock", run: stock, optIn: true},
 		{name: "overload", run: overload, optIn: true},
 		{name: "idle", run: idleConnections, cold: true},
