@@ -14,8 +14,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/iggykafka/gateway/app/internal/command"
+	"github.com/iggykafka/gateway/internal/protocol/certname"
 	"github.com/iggykafka/gateway/internal/util/parse"
-	"github.com/iggykafka/gateway/security/ssl"
 )
 
 // This file has the "acls" commands. They share one set of flags, which describe the ACLs to create
@@ -158,7 +158,7 @@ func (f *aclFlags) checkEffective() error {
 		case strings.Contains(name, ",") && !strings.Contains(name, "="): // not a distinguished name
 			return fmt.Errorf("%q is a list; repeat the flag for each principal", name)
 		}
-		if err := ssl.CheckPrincipal(principal); err != nil {
+		if err := certname.CheckPrincipal(principal); err != nil {
 			return err
 		}
 	}

@@ -18,9 +18,9 @@ import (
 	"github.com/iggykafka/gateway/app/internal/keystore"
 	"github.com/iggykafka/gateway/app/internal/slowlink"
 	"github.com/iggykafka/gateway/internal/configs/config"
+	"github.com/iggykafka/gateway/internal/protocol/certname"
 	"github.com/iggykafka/gateway/internal/util/network"
 	"github.com/iggykafka/gateway/internal/util/smallfile"
-	"github.com/iggykafka/gateway/security/ssl"
 )
 
 // Connection holds the TLS settings and credentials for a cluster. The zero value is an
@@ -212,7 +212,7 @@ func (c Connection) describeUser() string {
 	case s.login != nil:
 		return "the user of the token in " + c.TokenFile
 	case s.tls != nil && len(s.tls.Certificates) > 0 && s.tls.Certificates[0].Leaf != nil:
-		name, err := ssl.NameOf(s.tls.Certificates[0].Leaf)
+		name, err := certname.Of(s.tls.Certificates[0].Leaf.RawSubject)
 		if err != nil {
 			name = err.Error() // no server will accept this certificate
 		}

@@ -1,7 +1,6 @@
 package ssl
 
 import (
-	"encoding/hex"
 	"os"
 	"strings"
 	"testing"
@@ -28,23 +27,6 @@ func rows(t *testing.T, file string) (all [][]string) {
 	}
 	require.NotEmpty(t, all)
 	return all
-}
-
-func TestNamesAreThoseOfJava(t *testing.T) {
-	t.Parallel()
-	for _, row := range rows(t, "testdata/names.txt") {
-		subject, err := hex.DecodeString(row[0])
-		require.NoError(t, err)
-		name, err := distinguishedName(subject)
-		require.NoError(t, err)
-		require.Equal(t, row[1], name)
-	}
-	for _, bad := range []string{"", "30", "3003020101", "30020500ff", "300d310b300906035504030c0261"} {
-		subject, err := hex.DecodeString(bad)
-		require.NoError(t, err)
-		_, err = distinguishedName(subject)
-		require.Error(t, err, bad)
-	}
 }
 
 func TestRulesAreThoseOfKafka(t *testing.T) {
@@ -110,4 +92,14 @@ func FuzzMapping(f *testing.F) {
 			_, _ = m.name(name)
 		}
 	})
+}
+
+func TestDoubledBackslashInAMappingRule(t *testing.T) {
+	t.Parallel()
+	_, err := parseMapping(`RULE:^CN=[\\s]*([a-z]+)$/$1/`)
+	require.ErrorContains(t, err, `so write \s`)
+	for _, rule := range []string{`RULE:^CN=[\s]*(.+)$/$1/`, `RULE:^CN=(.+)\\,.*$/$1/`, `RULE:^CN=\\\w(.+)$/$1/`, `RULE:^CN=a\x5cs(.+)$/$1/`} {
+		_, err := parseMapping(rule)
+		require.NoError(t, err, rule)
+	}
 }

@@ -16,6 +16,7 @@ import (
 
 	"github.com/iggykafka/gateway/core/security"
 	"github.com/iggykafka/gateway/core/server"
+	"github.com/iggykafka/gateway/internal/protocol/certname"
 )
 
 // This file implements TLS for listeners. Each listener has a transport, which performs its
@@ -208,7 +209,7 @@ func (p *Protocols) principal(state tls.ConnectionState) (security.Principal, er
 	if len(state.PeerCertificates) == 0 {
 		return security.Anonymous, nil
 	}
-	name, err := distinguishedName(state.PeerCertificates[0].RawSubject)
+	name, err := certname.Of(state.PeerCertificates[0].RawSubject)
 	if err == nil {
 		name, err = p.rules.nameOrExplain(name)
 	}

@@ -1,7 +1,8 @@
-package ssl
+// Package certname spells a certificate's subject as Kafka does. Under the mapping rule DEFAULT, that is the client's
+// principal name.
+package certname
 
 import (
-	"crypto/x509"
 	"encoding/asn1"
 	"encoding/hex"
 	"fmt"
@@ -23,12 +24,6 @@ var keywords = map[string]string{
 	"0.9.2342.19200300.100.1.1":  "UID",
 }
 
-// NameOf returns a certificate's subject as a distinguished name. Under the
-// mapping rule DEFAULT, that is the client's principal name.
-func NameOf(certificate *x509.Certificate) (string, error) {
-	return distinguishedName(certificate.RawSubject)
-}
-
 // attribute is one attribute of a distinguished name, such as "CN=name".
 type attribute struct {
 	Type  asn1.ObjectIdentifier
@@ -40,10 +35,10 @@ type attribute struct {
 // it is a SET.
 type relativeSET []attribute
 
-// distinguishedName formats a DER-encoded subject like Java's
+// Of formats a DER-encoded subject like Java's
 // X500Principal.getName(). Kafka passes that string to its mapping rules, and
 // by default uses it as the principal name.
-func distinguishedName(subject []byte) (string, error) {
+func Of(subject []byte) (string, error) {
 	var parts []relativeSET
 	rest, err := asn1.Unmarshal(subject, &parts)
 	if err == nil && len(rest) > 0 {

@@ -1,4 +1,4 @@
-package ssl
+package certname
 
 import (
 	"cmp"
@@ -10,7 +10,7 @@ import (
 	"strings"
 )
 
-// This file recognizes a certificate's subject as keytool and openssl print it, and rewrites it as NameOf would.
+// This file recognizes a certificate's subject as keytool and openssl print it, and rewrites it as [Of] would.
 
 // numericTypes has the attribute types that a principal has as an OID, by the names that openssl and keytool give them.
 // keytool prints any other type as in OID.2.5.4.17.

@@ -1,4 +1,4 @@
-package ssl
+package certname
 
 import (
 	"crypto/x509/pkix"
@@ -40,18 +40,8 @@ func FuzzCheckPrincipal(f *testing.F) {
 		if err != nil {
 			t.Skip("no certificate can have this value")
 		}
-		name, err := distinguishedName(subject)
+		name, err := Of(subject)
 		require.NoError(t, err)
 		require.NoError(t, CheckPrincipal("User:"+name))
 	})
-}
-
-func TestDoubledBackslashInAMappingRule(t *testing.T) {
-	t.Parallel()
-	_, err := parseMapping(`RULE:^CN=[\\s]*([a-z]+)$/$1/`)
-	require.ErrorContains(t, err, `so write \s`)
-	for _, rule := range []string{`RULE:^CN=[\s]*(.+)$/$1/`, `RULE:^CN=(.+)\\,.*$/$1/`, `RULE:^CN=\\\w(.+)$/$1/`, `RULE:^CN=a\x5cs(.+)$/$1/`} {
-		_, err := parseMapping(rule)
-		require.NoError(t, err, rule)
-	}
 }
