@@ -161,7 +161,7 @@ func Admin() fx.Option {
 // handler, and the services that handlers share: dynamic configs, transactions,
 // share partitions and [Security]. It also implements the configuration sections
 // scale_out and startup_topics. Transactions work with any group coordinator, and
-// with any backend that implements backend.Transactions.
+// with any backend that is transactional; see backend.Complete.
 func Core() fx.Option {
 	return fx.Options(server.Module, dispatch.Module, telemetry.Module, storedconfigs.Module, coordinators.Module, txnstore.Module, share.Module, active.Module, startuptopics.Module, Security())
 }

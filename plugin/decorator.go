@@ -8,7 +8,7 @@ import (
 // BackendDecorator wraps the backend, usually in a struct that embeds next and overrides
 // some methods. Everything in the gateway then uses the result. A nil decorator does nothing.
 //
-// The optional capabilities of next, such as backend.Health, remain available through
+// The optional capabilities of next, such as backend.Mirrors, remain available through
 // backend.As. A decorator overrides a capability by implementing it, and only then intercepts its
 // calls. Fetch without copying is lost, and so is backend.Concurrent without the part [Concurrent].
 //

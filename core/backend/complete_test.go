@@ -9,6 +9,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/iggykafka/gateway/core/backend"
+	"github.com/iggykafka/gateway/core/backend/backendtest"
+	"github.com/iggykafka/gateway/core/backend/embedded/embeddedtest"
 )
 
 var errClosed, errUnhealthy = errors.New("closed"), errors.New("unhealthy")
@@ -82,4 +84,10 @@ func TestCompleteKeepsTheStoresOwnMethods(t *testing.T) {
 	require.Zero(t, backend.ConcurrencyOf(opaque{b}))
 	_, found := backend.As[capable](b)
 	require.True(t, found)
+}
+
+func TestCompletedStoreConforms(t *testing.T) {
+	backendtest.Conform(t, func(t testing.TB) backendtest.Setup {
+		return backendtest.Setup{Backend: backend.Complete(struct{ backend.Basic }{embeddedtest.Open(t)}), Verbatim: true}
+	})
 }
