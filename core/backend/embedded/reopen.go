@@ -56,15 +56,18 @@ func (s *Store) failure() error {
 // It does not try if the data directory was removed or replaced, or if the metadata is damaged.
 //
 // It also reopens a healthy store, up to maxRereads times, if recovery has left a partition offline after an error
-// that may pass. failures counts the reopenings since the store was last healthy, and sets the interval.
+// that may pass.
 func (s *Store) supervise(ctx context.Context) {
 	retries := backoff.Policy{First: reopenInterval, Max: reopenIntervalMax}
-	for failures, rereads := 0, 0; backoff.Sleep(ctx, retries.Delay(failures+1)) == nil; {
+	failures := 0 // the reopenings since the store was last healthy, which set the interval
+	rereads := 0  // the reopenings in a row that only retried such partitions
+	for backoff.Sleep(ctx, retries.Delay(failures+1)) == nil {
 		if !s.opts.Volatile {
 			s.dir.Health.Heartbeat()
 		}
 		err := s.failure()
-		if err == nil && (!s.worthRereading.Load() || rereads == maxRereads) {
+		rereadDue := s.worthRereading.Load() && rereads < maxRereads
+		if err == nil && !rereadDue {
 			failures = 0
 			continue
 		}
@@ -72,8 +75,9 @@ func (s *Store) supervise(ctx context.Context) {
 		if volume.IsLost(err) || errors.Is(err, errMetaDamaged) || s.dir.Health.Watch(s.dir.Probe) != nil {
 			continue
 		}
-		rereads++
-		if err != nil {
+		if err == nil {
+			rereads++
+		} else {
 			rereads = 0
 		}
 		failures++
@@ -110,8 +114,10 @@ func (s *Store) reopen(ctx context.Context) error {
 		// Recovery has read metadata commits whose sync may have failed. If it could not store them again, clients
 		// must not see them, so the store stays closed. As at a start, a full disk is the exception, because a full
 		// store must stay readable.
-		if err := s.meta.Failure(); errors.Is(err, volume.ErrFsync) || !volume.IsNoSpace(err) {
-			s.reopenErr = err
+		failure := s.meta.Failure()
+		onlyFull := volume.IsNoSpace(failure) && !errors.Is(failure, volume.ErrFsync)
+		if failure != nil && !onlyFull {
+			s.reopenErr = failure
 		}
 	}
 	if s.reopenErr != nil {

@@ -65,7 +65,8 @@ func (o Opener) initialize(m *DB) error {
 	} else if v != nil {
 		return nil
 	}
-	// A volume that was filled at the container's usual mount point has its store one level down.
+	// The image keeps its store in the folder data of its volume. If that volume is now mounted at storage.dir itself,
+	// its store is one level down.
 	if o.Dir.FS.Exists(o.Dir.Join("data", volume.MetaDir)) {
 		o.Dir.Log.Warn("creating an empty store, although a folder in storage.dir already has one; to serve that, set storage.dir to the folder",
 			zap.String("folder", o.Dir.Join("data")))
@@ -143,15 +144,18 @@ func (o Opener) inspect(files *volume.FS, dir string) (_ *pebblefile.Gap, err er
 	if err != nil {
 		return nil, err
 	}
-	// last describes the previous process. If the page cache has kept all that it wrote, or if it
-	// shut down cleanly, no lost write can have caused the gap.
-	if gap := findings.Gap; gap != nil && (last.InBoot(o.BootID()) && !o.Dir.Health.CacheDistrusted() || closedCleanly(gap)) {
-		return nil, gap.Err()
+	if gap := findings.Gap; gap != nil {
+		// Only a lost write is a harmless cause of a gap. The previous process has lost none if the page cache has kept
+		// all that it wrote, or if it shut down cleanly.
+		cacheKeptAll := last.InBoot(o.BootID()) && !o.Dir.Health.CacheDistrusted()
+		if cacheKeptAll || closedCleanly(gap) {
+			return nil, gap.Err()
+		}
 	}
 	if err := m.checkFormats(); err != nil {
 		return nil, err
 	}
-	if findings.NoLog && !last.Clean && o.Access != Volatile {
+	if findings.NoLog && !last.Clean && o.Access != Volatile { // a volatile store writes no log
 		return nil, errors.New("its write-ahead log is missing")
 	}
 	return findings.Gap, nil
@@ -188,7 +192,7 @@ func (o Opener) ReadAll(files *volume.FS) error {
 	} else if _, err := o.inspect(files, dir); err != nil {
 		return err
 	}
-	// DryRun keeps all writes in memory. The last argument is a callback for a full disk.
+	// DryRun keeps all writes in memory.
 	m, err := Open(dir, files, DryRun, o.Dir.Log, o.Dir.Space.DeleteBallastFile)
 	if err != nil {
 		return err

@@ -41,8 +41,9 @@
 //     clean shutdown, if the log was synced up to the checkpoint, or if the page
 //     cache is trusted, it trusts all of it and scans only what the files have
 //     beyond it. Otherwise it rescans what was not known to be synced. The cache is
-//     trusted only in the same boot, if no sync has failed and the partition
-//     promises none: a volume can be taken away and return within one boot.
+//     trusted only in the same boot, and if no sync has failed. After a crash, it is not
+//     trusted for a partition that acknowledges only synced records: the process may have
+//     died before it recorded a failed sync, or the volume may have been taken away and returned.
 //  4. recovery.scan checks the CRC and offsets of each batch, and applies it to
 //     the index and the producer state. Invalid bytes end the segment if nothing
 //     intact follows, or if they look like pages lost in a power failure: zeroed
@@ -57,13 +58,15 @@
 //
 // # Damage that looks like a crash
 //
-//   - The shared log can lose its last group, or a ninth of a file, unnoticed, because its witness lags
-//     (wal/witness.go). Damage that zeroes a sector of the last group is missed too. Only a checkpoint or a
-//     committed offset (commits.go) that covers those records then shows the loss.
+//   - Each file of the shared log has a witness, whose name says how much of the file has been synced (wal/witness.go).
+//     It is renamed only once the file has grown by an eighth. So a file can lose up to a ninth of its bytes, or the
+//     entries of its last sync, unnoticed. Damage that zeroes a sector of those last entries is missed too. Only a
+//     checkpoint or a committed offset (commits.go) that covers those records then shows the loss.
 //   - In a segment that is rescanned after a power failure, or in a live copy, a damaged
 //     batch above the durable offset counts as lost pages if it has a sector of zeros.
-//   - With storage.sync, so does a large batch until the shared log has the mark for its sync, which takes one
-//     commit. If the small batches behind it are still only in that log, the replay drops them.
+//   - With storage.sync, a large batch bypasses the shared log, which learns of its sync one commit later
+//     (wal/marks.go). Until then, zeros in that batch count as lost pages too. If the small batches behind it are
+//     still only in that log, the replay drops them.
 //
 // # Why not truncate at the first invalid batch?
 //

@@ -42,8 +42,9 @@ func (r *recovery) scan(g *segment.Segment, length, nextBase int64) (err error) 
 		// bad describes the invalid bytes before b, if any. b has no Bytes at the end of the file.
 		if bad != nil && g.InMetadata {
 			// The metadata says that the segment was sealed at this size, so ignore invalid bytes
-			// beyond it. Valid batches there are still accepted, because the file may have been
-			// replaced by a longer copy from a backup.
+			// that follow directly. Valid batches there are still accepted, because the file may have been
+			// replaced by a longer copy from a backup. The first of them clears InMetadata, so later
+			// invalid bytes are judged as in any other segment.
 			return nil
 		}
 		if bad != nil {
@@ -72,7 +73,10 @@ func (r *recovery) scan(g *segment.Segment, length, nextBase int64) (err error) 
 			g.Sealed = g.Sealed || g.Size < length
 			return nil
 		}
-		if r.writesBack && b.BaseOffset >= r.offsets.SyncedBelow && g.Generation == 0 {
+		// A batch that may exist only in the page cache is written again (writeback.go). The output of
+		// compaction, whose generation is above 0, was synced before it was installed.
+		mayBeUnsynced := b.BaseOffset >= r.offsets.SyncedBelow && g.Generation == 0
+		if r.writesBack && mayBeUnsynced {
 			if err := out.add(b.Bytes, g.Size); err != nil {
 				return err
 			}

@@ -131,7 +131,8 @@ func (l *Log) Trim(ctx context.Context, pace Pace, store func(*Backlog) bool) er
 		f.forget()
 	}
 	if l.unsettled {
-		// A rewrite that failed or was interrupted has left a file.
+		// The sync of the directory makes the removals and rewrites durable. A rewrite that failed or was interrupted
+		// may also have left its temporary file.
 		err := errors.Join(l.remove(l.fs.PathJoin(l.dir, rewriteName)), l.fs.SyncDir(l.dir))
 		errs = append(errs, err)
 		l.unsettled = err != nil
@@ -141,9 +142,13 @@ func (l *Log) Trim(ctx context.Context, pace Pace, store func(*Backlog) bool) er
 
 // pacedHelpers returns how many segments a trim that lags stores at a time. Every commit waits behind their syncs in
 // the volume's queue. So together, those segments should have only as many bytes as it takes to keep the volume busy.
+//
+// Say that the volume syncs a page in 2 ms, so that 2 MiB keep it busy. If a round of 200 MiB has 1,000 segments, ten
+// average ones have that many bytes. The result is one more than that.
 func pacedHelpers(round int64, segments int, pageSync time.Duration) int {
-	inFlight := trimBytesPerMs * max(pageSync.Milliseconds(), 2)
-	return int(min(1+inFlight*int64(segments)/max(round, 1), volume.ConcurrentSyncs))
+	busyBytes := trimBytesPerMs * max(pageSync.Milliseconds(), 2)
+	busySegments := busyBytes * int64(segments) / max(round, 1)
+	return int(min(1+busySegments, volume.ConcurrentSyncs))
 }
 
 // inStep calls store with the index of each of the trim's segments. The calling goroutine does so at the rate of
@@ -168,8 +173,10 @@ func (l *Log) inStep(ctx context.Context, segments, helpers int, pace Pace, stor
 			}
 		})
 	}
-	for more := pace != nil && segments > 0; more; more = storeNext(false) {
+	more := pace != nil && segments > 0 // without a pace, the helpers store all segments
+	for more {
 		pace(ctx)
+		more = storeNext(false)
 	}
 	workers.Wait()
 }
