@@ -53,8 +53,7 @@ func lossy(t *testing.T, server iggytest.Server, containing string) (lose func()
 
 func TestAcceptLoss(t *testing.T) {
 	t.Parallel()
-	iggytest.Only(t, iggytest.V08)
-	iggytest.Each(t, func(t *testing.T, start iggytest.Start) {
+	iggytest.EachAt(t, iggytest.V08, func(t *testing.T, start iggytest.Start) {
 		server := start(t)
 		addr := gatewaytest.Start(t, gatewaytest.Iggy(server.Address(), "shop"))
 		try := func(input, command string) (string, error) {

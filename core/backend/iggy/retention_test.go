@@ -42,9 +42,8 @@ func (b *box) start(p backend.Partition) int64 {
 
 // Iggy deletes whole segments, and never the one that it writes to.
 func TestRetentionOfIggy(t *testing.T) {
-	iggytest.Only(t, iggytest.V08)
 	t.Parallel()
-	b := newBox(t, iggytest.Real(t, iggytest.NoFsync(), iggytest.Retention()))
+	b := newBox(t, iggytest.Real(t, iggytest.OnlyAt(t, iggytest.V08), iggytest.NoFsync(), iggytest.Retention()))
 	old, small := b.create("old", "retention.ms", "1"), b.create("small", "retention.bytes", "1000")
 	kept, nothing := b.create("kept", "retention.ms", "-1"), b.create("nothing", "retention.ms", "1", "cleanup.policy", "")
 	const n = 7
@@ -68,9 +67,8 @@ func TestRetentionOfIggy(t *testing.T) {
 // A partition whose segments have all expired when the server starts begins at 0
 // again, and is of no use any more. The gateway does not serve it.
 func TestAllSegmentsExpire(t *testing.T) {
-	iggytest.Only(t, iggytest.V08)
 	t.Parallel()
-	server := iggytest.Real(t, iggytest.NoFsync(), iggytest.Retention())
+	server := iggytest.Real(t, iggytest.OnlyAt(t, iggytest.V08), iggytest.NoFsync(), iggytest.Retention())
 	b := newBox(t, server)
 	p := b.create("t", "retention.ms", "1")
 	// Until the last message has filled a segment, which then expires too.

@@ -20,7 +20,7 @@ import (
 // is at its offset, once, and in order, to consumers of this gateway and the next.
 func TestTearsWhileWriting(t *testing.T) {
 	t.Parallel()
-	iggytest.Each(t, func(t *testing.T, start iggytest.Start) {
+	iggytest.EachAt(t, iggytest.V08, func(t *testing.T, start iggytest.Start) {
 		t.Parallel()
 		server := start(t, iggytest.NoFsync())
 		b := newBox(t, server, func(c *Config) { c.CacheBytes = 0 })
@@ -152,7 +152,7 @@ func TestTornFirstMessageOfASegment(t *testing.T) {
 	for name, records := range map[string]int{"first": 0, "second": segmentRecords} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			iggytest.Each(t, func(t *testing.T, start iggytest.Start) {
+			iggytest.EachAt(t, iggytest.V08, func(t *testing.T, start iggytest.Start) {
 				t.Parallel()
 				server := start(t, iggytest.NoFsync(), iggytest.Retention())
 				b := newBox(t, server, func(c *Config) { c.CacheBytes = 0 })

@@ -19,9 +19,8 @@ import (
 // Clients get past what cannot be read: at the start, in the middle, and at the
 // end of a log, where there is nothing behind it yet.
 func TestClientsPassOverUnreadableOffsets(t *testing.T) {
-	iggytest.Only(t, iggytest.V08)
 	t.Parallel()
-	server := iggytest.StandIn(t)
+	server := iggytest.StandIn(t, iggytest.OnlyAt(t, iggytest.V08))
 	addr := gatewaytest.Start(t, gatewaytest.Iggy(server.Address(), "kafka"), gatewaytest.Config(func(c *app.Config) {
 		c.Iggy.CacheBytes = 0 // what was just produced would be read from there
 	}))

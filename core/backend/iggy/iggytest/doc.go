@@ -27,16 +27,15 @@
 //   - V010 is the real server in IGGY_SERVER_0_10, and a fake of 0.10.0 as documented. Protocol and
 //     OldestProtocol change the versions that it accepts.
 //
-// The option At selects a version. Without it, a server has the version in IGGY_TEST_VERSION (default 0.8), so
+// The option At selects a version. Without it, a server has the version in IGGY_TEST_VERSION (default 0.9), so
 // any test can run against any version. make test-iggy runs those that use a real server once for each. A test
-// of one version's behavior starts with Only.
+// of one version's behavior uses OnlyAt or EachAt.
 //
-//	IGGY_TEST_VERSION=0.9 go test ./core/backend/iggy/...
+//	IGGY_TEST_VERSION=0.8 go test ./core/backend/iggy/...
 //
 // A real server has one shard, or as many as IGGY_TEST_SHARDS says.
 //
-// FormatFor chooses iggy.format by the test's name. IGGY_TEST_FORMAT forces one, and batch makes 0.9 the
-// default version.
+// FormatFor chooses iggy.format by the test's name. IGGY_TEST_FORMAT forces one.
 //
 // Cutting a real prerelease node off from its peers corrupts its replicas even without a gateway, as
 // TestStressReplicasDivergeWithoutGateway shows. The history checker therefore does that only with

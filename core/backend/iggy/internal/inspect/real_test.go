@@ -14,7 +14,7 @@ import (
 // A server that saves nothing before it answers is seen, and one that does is not
 // accused.
 func TestCheckOfSaving(t *testing.T) {
-	iggytest.Only(t, iggytest.V08)
+	at := iggytest.OnlyAt(t, iggytest.V08)
 	t.Parallel()
 	for name, one := range map[string]struct {
 		opts []iggytest.Option
@@ -27,7 +27,7 @@ func TestCheckOfSaving(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			cfg := driver.DefaultConfig()
-			cfg.Address, cfg.Username, cfg.Password = iggytest.Real(t, one.opts...).Address(), iggytest.Username, iggytest.Password
+			cfg.Address, cfg.Username, cfg.Password = iggytest.Real(t, append(one.opts, at)...).Address(), iggytest.Username, iggytest.Password
 			cfg.RequestTimeout, cfg.ConnectTimeout = time.Minute, time.Minute
 			server, err := v08.New(cfg, driver.Options{})
 			require.NoError(t, err)
