@@ -28,9 +28,7 @@ type Compaction struct {
 	// (default 64MiB; 0: unlimited).
 	Rate int64 `config:"rate_bytes,zero"`
 	// Rewrite says whether new compacted topics in the batch format get iggy.rewrite=true, which
-	// frees their disk space: auto, always or never (default auto: unless Iggy is a cluster, or
-	// release 0.5.0 or an earlier one has created the internal stream). The first such topic ends
-	// rollback to 0.5.0.
+	// frees their disk space: auto, always or never (default auto: unless Iggy is a cluster).
 	Rewrite string `config:"rewrite"`
 }
 

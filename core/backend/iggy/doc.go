@@ -112,12 +112,12 @@
 // A range that is not cached is polled and rebuilt once, as batches of at most 128 KiB before compression, and
 // other readers of it wait for that. The gateway reads ahead of a sequential reader: one fetch's worth on 0.8,
 // and up to 4 MiB on 0.9. With iggy.cache_bytes below 8 MiB, it does not. Rebuilt batches are compressed at the
-// fastest level, unless that would not make them smaller. Records from release 0.1.0 have no codec header, and
+// fastest level, unless that would not make them smaller. Records without a codec header
 // are sent uncompressed.
 //
 // A poll is limited only by a count of messages, and not by bytes. Package stored lowers the count before messages that
-// it knows to be large, and after a timeout. Large messages that a native client or an earlier release wrote in the
-// middle of a log can still cause one huge response.
+// it knows to be large, and after a timeout. Large messages that it does not know of, such as a native client's in the
+// middle of a log, can still cause one huge response.
 //
 // # Finding native writes
 //

@@ -289,6 +289,7 @@ func TestRewritingIsNotTheDefaultOnACluster(t *testing.T) {
 		return b.cached(b.create(name, "cleanup.policy", "compact", topicconfig.Format, topicconfig.FormatBatch)).Info.Config.Rewrite
 	}
 	require.False(t, rewritten("auto"))
+	require.NotEmpty(t, b.advice("rewrite"))
 	b.cfg.Compaction.Rewrite = string(catalog.RewriteAlways)
 	b.reopen()
 	require.True(t, rewritten("always"))

@@ -87,7 +87,7 @@ func (m matcher) match(topics []found) ([]match, error) {
 	free := map[uint32][]metastore.Slot{}
 	for slot, e := range m.entries {
 		if !taken[e.ID] && !e.deleted {
-			// Release 0.4.0 can leave two entries with one ID. Only the first is a candidate.
+			// Old journals can have two entries with one ID. Only the first is a candidate.
 			free[slot.Number], taken[e.ID] = append(free[slot.Number], slot), true
 		}
 	}

@@ -122,8 +122,7 @@ func (c *Controller) probe(ctx context.Context, m protocol.Member) error {
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
 	_, err := protocol.Probe.Call(ctx, c.Peers, m.Address, m.Incarnation)
-	// A member without a grace runs release 0.3.0, which does not serve Probe. Its refusal shows that it can be called.
-	if err == nil || m.Grace == 0 && errors.Is(err, peer.ErrNotServed) {
+	if err == nil {
 		return nil
 	}
 	return errors.Join(err, ctx.Err())

@@ -9,8 +9,7 @@ import (
 	"github.com/google/uuid"
 )
 
-// graceKey is the key under which the owner stores its terms. They are not a part of the lease record, because
-// release 0.3.0 would refuse a longer record, whereas it ignores an unknown key.
+// graceKey is the key under which the owner stores its terms.
 const graceKey = "grace"
 
 // terms is what an owner promises its standbys, so that they can take over before its lease has run out.

@@ -74,7 +74,7 @@ func TestSuspicionAloneEndsNoLease(t *testing.T) {
 	})
 }
 
-// Release 0.3.0 acts for its whole lease, and leaves the terms of an earlier owner in the journal.
+// An owner without a grace acts for its whole lease, and may leave the terms of an earlier owner in the journal.
 func TestOwnerWithoutAGraceGetsItsWholeLease(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

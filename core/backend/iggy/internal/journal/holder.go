@@ -157,7 +157,7 @@ func (h *holder) clients(ctx context.Context) ([]string, error) {
 }
 
 // leaseVersion returns the record version that this owner's lease needs, or a higher one that an earlier
-// owner has used. The version never falls, so that an older release which refuses the journal keeps refusing it.
+// owner has used. The version never falls, because the journal may still hold values that need the higher one.
 func (h *holder) leaseVersion() byte {
 	switch {
 	case h.opts.PeerAddress != "":

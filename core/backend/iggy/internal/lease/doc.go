@@ -61,9 +61,8 @@
 // nine tenths of L, and stores the usual one again when writes are fast.
 //
 // The first invariant still holds, because the holder never uses a longer grace than a standby with a valid claim can
-// have read. It begins to use a longer grace only once that is stored, and stops before it sends a shorter one. A
-// standby of release 0.4.0 reads the grace again after each record, so it waits just as long. Members keep the usual
-// grace, because their confirmations need no write.
+// have read. It begins to use a longer grace only once that is stored, and stops before it sends a shorter one.
+// Members keep the usual grace, because their confirmations need no write.
 //
 // A long grace at all times would be simpler, but every crash would cost it.
 //

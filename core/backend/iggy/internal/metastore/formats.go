@@ -53,7 +53,7 @@ func CheckFormat(key string, value []byte) error {
 	if kind+"/" == KeyIncarnation && len(rest) > suffixAt {
 		f, ok = suffixFormats[rest[suffixAt:suffixAt+1]]
 	}
-	// The values that RaiseVersion stores only pose as a newer format, to stop earlier releases.
+	// The values that RaiseVersion stores are format markers, which only look like topic entries of a newer version.
 	if ok && !raisesVersion(key) {
 		if err := f.Check(value); err != nil {
 			return fmt.Errorf("%s: %w", describe(key), err)

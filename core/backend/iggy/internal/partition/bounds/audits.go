@@ -29,10 +29,6 @@ func (a *Audits) Change(change func(*logstart.Audit)) {
 }
 
 // storedLineage is the form in which the journal stores a lineage, together with the audit.
-//
-// The two share one value on purpose. Releases up to 0.8.0 do not track the topic's retention limits, so an audit is
-// invalid once such a release has led the partition. Those releases rewrite this value without the audit, which makes
-// the audit begin again.
 type storedLineage struct {
 	logend.Lineage
 	Audit *logstart.Audit `json:"audit,omitempty"`
