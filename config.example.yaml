@@ -407,9 +407,7 @@ iggy:
 
     # Says whether new compacted topics in the batch format get
     # iggy.rewrite=true, which frees their disk space: auto, always or never
-    # (default auto: unless Iggy is a cluster, or release 0.5.0 or an earlier
-    # one has created the internal stream). The first such topic ends rollback
-    # to 0.5.0.
+    # (default auto: unless Iggy is a cluster).
     rewrite: auto
 
 scale_out:

@@ -2,7 +2,6 @@ package topicadmin
 
 import (
 	"context"
-	"errors"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
@@ -25,10 +24,7 @@ func (r Reassignment) Apply(ctx context.Context, topics backend.Topics) Fault {
 	if !ok || len(r) == 0 {
 		return Fault{}
 	}
-	switch err := reassigner.Reassign(ctx, r); {
-	case errors.Is(err, errors.ErrUnsupported):
-		return Refuse(kerr.InvalidReplicaAssignment, "Partitions cannot be reassigned until the controller is upgraded.")
-	case err != nil:
+	if err := reassigner.Reassign(ctx, r); err != nil {
 		return Refuse(kerr.RequestTimedOut, "Not all partitions have reached the chosen gateway yet; they may still move.")
 	}
 	return Fault{}

@@ -16,17 +16,14 @@ import (
 const (
 	magic         = "KGJ" // no other message in these topics begins with it
 	recordVersion = 1
-	// extendedVersion is for records whose lease has a duration. Gateways that would not
-	// respect that duration or the writer fences refuse it.
+	// extendedVersion is for records whose lease has a duration. A reader must respect that, and the writer fences.
 	extendedVersion = 2
-	// peerVersion is for records whose lease also has a peer address. Gateways that would not
-	// wait for the leases of other active gateways refuse it.
+	// peerVersion is for records whose lease also has a peer address. A reader must wait for the leases
+	// of the other active gateways.
 	peerVersion = 3
-	// BatchVersion is for the records that set KeyBatchTopics. Gateways that would skip the
-	// messages of such topics refuse it.
+	// BatchVersion is for the records that set KeyBatchTopics.
 	BatchVersion = 4
-	// RewriteVersion is for the records that set KeyRewrittenTopics. Gateways that would serve such
-	// topics without the records in their bases refuse it.
+	// RewriteVersion is for the records that set KeyRewrittenTopics.
 	RewriteVersion = 5
 	// headerSize: magic 3, version 1, CRC 4, kind 1, owner 16, seq 8, acked 8.
 	headerSize = 41

@@ -2,7 +2,6 @@ package member
 
 import (
 	"context"
-	"errors"
 	"maps"
 	"slices"
 
@@ -15,7 +14,6 @@ import (
 // partitions have moved there.
 func (m *Member) Pin(ctx context.Context, leaders map[backend.Partition]int32) error {
 	partitions := slices.Collect(maps.Keys(leaders))
-	elsewhere := func(p backend.Partition) bool { return m.View().Leader(p).ID != leaders[p] }
 	for batch := range slices.Chunk(partitions, metastore.MaxChanges) {
 		chosen := make(map[backend.Partition]int32, len(batch))
 		for _, p := range batch {
@@ -24,22 +22,16 @@ func (m *Member) Pin(ctx context.Context, leaders map[backend.Partition]int32) e
 		err := callUntilApplied(ctx, m.writer, protocol.Pin, func(h protocol.Header) protocol.PinRequest {
 			return protocol.PinRequest{Header: h, Leaders: chosen}
 		})
-		switch {
-		case err == nil:
-		case !errors.Is(err, errors.ErrUnsupported):
+		if err != nil {
 			return unknown(err)
-		// A controller of an earlier release cannot pin. That is an error only if a partition would have to move.
-		case slices.ContainsFunc(partitions, elsewhere):
-			return err
-		default:
-			return nil
 		}
 	}
 	// A partition is no longer waited for if its topic is deleted, the chosen gateway leaves, or another gateway is
 	// chosen.
 	moving := func(p backend.Partition) bool {
-		to, live := m.View().members[protocol.ReadPin(m.cache, p)]
-		return live && to.Eligible() && to.Node == leaders[p] && elsewhere(p)
+		node, _ := protocol.ReadChoice(m.cache, p)
+		to, _ := protocol.ReadMember(m.cache, node)
+		return node == leaders[p] && to.Eligible() && m.View().Leader(p).ID != node
 	}
 	return unknown(m.client.until(ctx, func() bool { return !slices.ContainsFunc(partitions, moving) }))
 }
@@ -50,7 +42,7 @@ func (m *Member) Unpin(ctx context.Context, partitions []backend.Partition) (rem
 		return nil, err
 	}
 	for _, p := range partitions {
-		if _, ok := protocol.ChosenLeader(m.cache, m.View().members, p); ok {
+		if _, ok := protocol.ReadChoice(m.cache, p); ok {
 			removed = append(removed, p)
 		}
 	}
@@ -58,9 +50,7 @@ func (m *Member) Unpin(ctx context.Context, partitions []backend.Partition) (rem
 		err := callUntilApplied(ctx, m.writer, protocol.Unpin, func(h protocol.Header) protocol.UnpinRequest {
 			return protocol.UnpinRequest{Header: h, Partitions: batch}
 		})
-		if errors.Is(err, errors.ErrUnsupported) {
-			return nil, err
-		} else if err != nil {
+		if err != nil {
 			return nil, unknown(err)
 		}
 	}

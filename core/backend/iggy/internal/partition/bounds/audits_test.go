@@ -10,7 +10,6 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/logstart"
 )
 
-// Releases up to 0.8.0 read the lineage's own fields from the same object.
 func TestLineageWithAuditFixture(t *testing.T) {
 	stored, err := json.Marshal(storedLineage{Lineage: logend.Lineage{Lost: true, FirstLost: 3}, Audit: &logstart.Audit{Begun: true, Position: 1}})
 	require.NoError(t, err)
