@@ -48,6 +48,20 @@ func TestCIPrintsTheResultsOfGoTest(t *testing.T) {
 	require.NotContains(t, c.run(1, "FAILURES=1 .ci/run test"), "All tests passed")
 }
 
+func TestMakeInstallsGotestsumOnceAndFailsWithIt(t *testing.T) {
+	c := newCheckout(t, "Makefile", "CHANGELOG.md")
+	c.fake("gotestsum", `while [ "$1" != -- ]; do shift; done; shift; exec "$@"`)
+	c.fake("go", `case $1 in
+		install) note install; mkdir -p "$GOBIN"; cp "$(command -v gotestsum)" "$GOBIN" ;;
+		run) echo ./selected ;;
+		test) case $* in *-json*) note test; exit ${FAILURES:-0} ;; esac ;;
+		esac`)
+	require.Contains(t, c.run(0, "make test"), "All tests passed")
+	require.Equal(t, []string{"install", "test", "test"}, c.calls())
+	require.NotContains(t, c.run(2, "FAILURES=1 make test"), "All tests passed")
+	require.Equal(t, []string{"test"}, c.calls())
+}
+
 func TestCacheRepeatsNoPassThatDependsOnAProgram(t *testing.T) {
 	c := newCheckout(t, "Makefile", "CHANGELOG.md")
 	c.write("check.mk", "check:\n\t$(TEST) ./...\n")
