@@ -86,6 +86,29 @@ func TestCompleteKeepsTheStoresOwnMethods(t *testing.T) {
 	require.True(t, found)
 }
 
+// forwarding passes only the methods of Basic on to the backend that it wraps.
+type forwarding struct {
+	backend.Basic
+	inner backend.Backend
+}
+
+func (f forwarding) Unwrap() backend.Backend { return f.inner }
+
+func TestCompleteKeepsTheMethodsOfAWrappedBackend(t *testing.T) {
+	inner, ctx := backend.Complete(capable{}), t.Context()
+	b := backend.Complete(forwarding{inner, inner})
+	require.True(t, b.Transactional())
+	stable, err := b.Stable(ctx, backend.Partition{})
+	require.NoError(t, err)
+	require.EqualValues(t, 3, stable.LastStable, "read_committed consumers would get undecided records")
+	require.EqualValues(t, 7, b.LeaderEpoch(uuid.Nil))
+	require.ErrorIs(t, b.AdmitOffsets(ctx, "g", nil), backend.ErrTooLarge)
+	require.ErrorIs(t, b.Healthy(ctx), errUnhealthy)
+
+	plain := backend.Complete(basic{})
+	require.False(t, backend.Complete(forwarding{plain, plain}).Transactional())
+}
+
 func TestCompletedStoreConforms(t *testing.T) {
 	backendtest.Conform(t, func(t testing.TB) backendtest.Setup {
 		return backendtest.Setup{Backend: backend.Complete(struct{ backend.Basic }{embeddedtest.Open(t)}), Verbatim: true}
