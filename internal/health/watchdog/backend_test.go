@@ -13,6 +13,8 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+	"go.uber.org/zap"
+	"go.uber.org/zap/zaptest/observer"
 
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/internal/filerange/rangelog"
@@ -182,6 +184,31 @@ func TestBackendWithoutCapabilities(t *testing.T) {
 		time.Sleep(time.Minute)
 		s.expect(writesFail + "strange")
 	})
+}
+
+func TestWarnsOfATopicThatOnlyStableLacks(t *testing.T) {
+	unknown := backend.ErrUnknownTopic
+	for name, c := range map[string]struct {
+		results  []error // of Stable, Bounds and Stable again
+		warnings int
+	}{
+		"a wrapper's own topic": {[]error{unknown, nil, unknown}, 1},
+		"a deleted topic":       {[]error{unknown, unknown, unknown}, 0},
+		"a new topic":           {[]error{unknown, nil, nil}, 0},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inner := new(store)
+			s := scene{&watched{inner, newWatchdog(inner, false, 0, nil)}, t, inner}
+			core, logs := observer.New(zap.WarnLevel)
+			s.calls.log = zap.New(core)
+			for range 2 {
+				next := 0
+				s.inject(func(context.Context, int64, bool) error { next++; return c.results[next-1] })
+				require.ErrorIs(t, errorOf(s.Stable(t.Context(), partition)), unknown)
+			}
+			require.Equal(t, c.warnings, logs.FilterMessageSnippet("backend.Transactions").Len())
+		})
+	}
 }
 
 // validator is a decorator that refuses every record, around a storage with a probe of its own.

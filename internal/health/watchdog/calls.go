@@ -22,6 +22,7 @@ type callMonitor struct {
 
 	log           *zap.Logger
 	limitWarnings rate.Sometimes
+	stableWarning sync.Once
 }
 
 func (m *callMonitor) now() alarm.Ticks { return m.tracker.now.Load() }
