@@ -4,12 +4,14 @@
 # Repeats the figures of docs/performance.md and bench/README.md, and prints bench's tables. It starts all servers
 # itself, on loopback, with their data in TMPDIR. Kafka takes the ports 19092 to 19094, one gateway 19095, and one Iggy 19096.
 #
-#   defaults    throughput and latency without fsync or TLS
+#   defaults    throughput and latency with every server's default settings, so that only the gateways call fsync
 #   stock       the same with the producers of Java and librdkafka, and their default settings
-#   production  the loads of defaults with fsync, TLS and SCRAM, and the CPU times
+#   unsynced    the embedded store with and without storage.sync
+#   waits       the operations for which a client waits one at a time, on the local disk and on the volume; requires root
+#   production  the loads of defaults with TLS and SCRAM, with fsync in Kafka too, and the CPU times
 #   clients     the CPU time for each operation of many clients that each do little; Kafka runs the everyday ones
 #   rarer       the other operations, beside Kafka
-#   growth      the operations that also run with ten times the clients, with fsync and on Iggy
+#   growth      the operations that also run with ten times the clients, also on Iggy
 #   noise       what the gateway scores against itself
 #   volume      a simulated network volume; requires root, FUSE and mkfs.xfs
 #   network     Iggy 2 ms away from the gateway
@@ -27,11 +29,11 @@
 # BASELINE may name another kafka-gateway program, such as the last release. The parts clients, rarer, growth and validated
 # compare the gateway with it, and the comparisons of formats run it on Iggy in the batch format.
 # GATEWAY and BENCH may name programs that are already built.
-# The parts stock and noise require the Python package confluent-kafka.
+# The parts stock, unsynced, waits and noise require the Python package confluent-kafka.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
-all=(defaults stock production clients rarer growth noise volume network failover footprint codec partitions backup validated filtered)
+all=(defaults stock unsynced waits production clients rarer growth noise volume network failover footprint codec partitions backup validated filtered)
 parts=("$@")
 [ $# -gt 0 ] || parts=("${all[@]}")
 for part in "${parts[@]}"; do
@@ -98,6 +100,9 @@ start_kafka() {
 		transaction.state.log.replication.factor=1
 		transaction.state.log.min.isr=1
 		transaction.state.log.num.partitions=5
+		share.coordinator.state.topic.replication.factor=1
+		share.coordinator.state.topic.min.isr=1
+		share.coordinator.state.topic.num.partitions=5
 		group.initial.rebalance.delay.ms=0
 		# By default, Kafka keeps deleted topics for a minute, and their writeback disturbs later rounds.
 		log.segment.delete.delay.ms=100
@@ -140,6 +145,38 @@ stock() {
 	"${compare[@]}" -warmup 1 -only stock-1,stock-12 -bytes 250000000 -librdkafka 'python3 bench/librdkafka-perf-test.py'
 }
 
+# gateway_with NAME FLAG prints the path of a script that runs the gateway with a flag, because bench passes none on.
+gateway_with() {
+	printf '#!/bin/sh\nexec "%s" "$@" %s\n' "$gateway" "$2" >"$work/$1"
+	chmod +x "$work/$1"
+	echo "$work/$1"
+}
+
+unsynced() {
+	local compare=(formats embedded -gateway "$(gateway_with unsynced --storage.sync=false)" -baseline "$gateway" -servers 'embedded,baseline-embedded')
+	"${compare[@]}" -only latency,transactions
+	"${compare[@]}" -only 1k -bytes 512000000
+	"${compare[@]}" -only stock-1 -bytes 150000000 -java "$java" -rounds "$few_rounds"
+	"${compare[@]}" -only stock-12 -bytes 250000000 -librdkafka 'python3 bench/librdkafka-perf-test.py'
+}
+
+# waits_in DIRECTORY compares the embedded store with Kafka, both with their default settings and their data in a directory.
+waits_in() {
+	start_kafka "$1/kafka-waits"
+	start gateway 'is ready on' "$gateway" --listen 127.0.0.1:19095 --admin.listen= --log.level warn \
+		--storage.dir "$1/gateway-waits" --groups.initial_rebalance_delay 0s
+	"$bench" -only waits -rounds 2 -partitions 200 -program 'python3 bench/librdkafka-waits.py' \
+		-program "java -cp $KAFKA_HOME/libs/* bench/Waits.java" 127.0.0.1:19095 127.0.0.1:19092
+	stop_servers
+}
+
+waits() {
+	waits_in "$work"
+	mkdir "$work/waits-volume"
+	start disk 'is mounted' "$bench" disk "$work/waits-volume"
+	waits_in "$work/waits-volume"
+}
+
 production() {
 	openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -keyout "$work/tls.key" -out "$work/tls.crt" \
 		-subj /CN=bench -addext subjectAltName=IP:127.0.0.1 2>/dev/null
@@ -167,15 +204,12 @@ production() {
 everyday_loads=produce,produce-light,commit,commit-light,crowd,micro,fanout,share
 rarer_loads=acls,quotas,codecs,connect,commit-wide,wide,share-busy,eos,aborted,topics,monitor
 
-# start_kafka_for_clients DIRECTORY starts a broker with ACLs and share groups.
+# start_kafka_for_clients DIRECTORY starts a broker with ACLs.
 start_kafka_for_clients() {
 	# bench leaves out the CPU time of the JIT compiler, which it can read only from threads that stay.
 	KAFKA_OPTS=-XX:-UseDynamicNumberOfCompilerThreads start_kafka "$1" \
 		authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer \
 		allow.everyone.if.no.acl.found=true \
-		share.coordinator.state.topic.replication.factor=1 \
-		share.coordinator.state.topic.min.isr=1 \
-		share.coordinator.state.topic.num.partitions=5 \
 		log.initial.task.delay.ms=100 \
 		broker.session.timeout.ms=120000
 }
@@ -193,12 +227,12 @@ rarer() {
 }
 
 growth() {
-	operations -fsync -only produce,commit
+	operations -only produce,commit
 	operations -servers record,baseline -only produce,commit,micro,fanout,share,eos
 }
 
 noise() {
-	local twins=(-baseline "$gateway" -servers 'embedded,baseline-embedded')
+	local twins=(-fsync=false -baseline "$gateway" -servers 'embedded,baseline-embedded')
 	formats embedded "${twins[@]}" -only 1k -bytes 512000000
 	formats embedded "${twins[@]}" -only zstd-16k -bytes 80000000 -rounds "$many_rounds"
 	formats embedded "${twins[@]}" -only stock-12 -bytes 150000000 -java "$java" -rounds "$few_rounds"
@@ -212,12 +246,12 @@ volume() {
 	mkdir "$mounted"
 	start disk 'is mounted' "$bench" disk "$mounted"
 	start_kafka "$mounted/kafka" log.flush.interval.messages=1
-	local compare=(formats 'embedded,batch' -fsync -kafka 127.0.0.1:19092 -warmup 1)
+	local compare=(formats 'embedded,batch' -kafka 127.0.0.1:19092 -warmup 1)
 	TMPDIR=$mounted "${compare[@]}" -only 1k -bytes 100000000
 	TMPDIR=$mounted "${compare[@]}" -only latency
 	TMPDIR=$mounted "${compare[@]}" -only stock-1,stock-12 -bytes 40000000 -java "$java" -rounds "$few_rounds"
 	start gateway 'is ready on' "$gateway" --listen 127.0.0.1:19095 --admin.listen= --log.level warn \
-		--storage.dir "$mounted/gateway" --storage.sync=true
+		--storage.dir "$mounted/gateway"
 	"$bench" -warmup 0 -rounds 3 -only overload -bystanders -clients 4 -partitions 1000 -offered 20,80 -duration 8s 127.0.0.1:19095
 }
 
@@ -227,12 +261,9 @@ network() {
 	formats batch -delay 2ms -only stock-1 -bytes 64000000 -java "$java" -rounds "$few_rounds"
 }
 
-# bench passes no flags on to a gateway, so a script adds this one.
 codec() {
-	printf '#!/bin/sh\nexec "%s" "$@" --iggy.fetch_compression=none\n' "$gateway" >"$work/uncompressed"
-	chmod +x "$work/uncompressed"
-	"$bench" formats -iggy "$IGGY_SERVER_0_9" -gateway "$work/uncompressed" -baseline "$gateway" -rounds "$many_rounds" \
-		-servers record,baseline -only zstd-16k -bytes 80000000
+	"$bench" formats -iggy "$IGGY_SERVER_0_9" -gateway "$(gateway_with uncompressed --iggy.fetch_compression=none)" -baseline "$gateway" \
+		-rounds "$many_rounds" -fsync=false -servers record,baseline -only zstd-16k -bytes 80000000
 }
 
 failover() {

@@ -165,7 +165,7 @@ func TestNewerEmbeddedGroupSnapshot(t *testing.T) {
 
 	requireRefusal(t, c.object, c.flags(embeddedFlags(dir)))
 	after := pebbleValues(t, dir)
-	for _, key := range []string{"m", "p"} { // the boot ID and the leader epoch of the last start
+	for _, key := range []string{"f", "m", "p"} { // each start stores the layout version, its boot ID and its leader epoch
 		delete(values, key)
 		delete(after, key)
 	}
