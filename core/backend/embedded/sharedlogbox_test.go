@@ -11,7 +11,6 @@ import (
 	"testing"
 	"testing/synctest"
 
-	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 	"github.com/stretchr/testify/assert"
@@ -106,7 +105,3 @@ func (v *volumeBox) countSyncs() *atomic.Int32 {
 	})
 	return &syncs
 }
-
-type silent struct{ pebble.Logger }
-
-func (silent) Infof(string, ...any) {}
