@@ -73,14 +73,10 @@ func TestPagesNameNoRelease(t *testing.T) {
 	others := []string{"ARCHITECTURE.md", "CONTRIBUTING.md", "SECURITY.md", "bench/README.md", "deploy/helm/kafka-gateway/README.md",
 		"internal/test/README.md", "internal/test/repository/README.md", "scripts/README.md"}
 	for _, page := range append(ManualPages(t), others...) {
-		forbidden := releases
-		switch page {
-		case "docs/upgrading.md":
+		if page == "docs/upgrading.md" {
 			continue
-		case "docs/performance.md":
-			forbidden = releases[1:] // it says which release was measured
 		}
-		for _, mention := range releasesIn(Read(t, page), forbidden) {
+		for _, mention := range releasesIn(Read(t, page), releases) {
 			t.Errorf("%s names a release of the gateway in %q; move that to the changelog, "+
 				"or if the version is another program's, put that program's name directly before it", page, mention)
 		}
