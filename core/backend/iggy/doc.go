@@ -7,6 +7,7 @@
 //     Native consumers have to decode it, and Kafka clients never get a native producer's messages.
 //
 // This package is for programs that choose their backend in code, instead of with storage.backend.
+// Only [Module], [Config] and the names that the manual shows are promised to stay.
 //
 // # Terms
 //

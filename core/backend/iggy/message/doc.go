@@ -126,9 +126,9 @@
 // Payloads alias an uncompressed batch or a poll response. The size limit applies to the messages as they are
 // sent to Iggy.
 //
-// A rebuilt batch has up to [Batcher.BatchBytes], which is 1 MiB by default. The gateway cuts its batches at 128 KiB.
-// As after compaction, a batch also covers the gaps before, between and after its
-// records, so that consumers advance past them. A transactional batch instead has consecutive offsets of one
+// A rebuilt batch has up to [Batcher.BatchBytes], which is 1 MiB by default. The gateway cuts its batches at
+// 128 KiB, or earlier for a small Fetch. As after compaction, a batch also covers the gaps before, between and after
+// its records, so that consumers advance past them. A transactional batch instead has consecutive offsets of one
 // producer and epoch, and covers no gap. A marker is a control batch of its own.
 //
 // # The batch format

@@ -63,8 +63,8 @@ func (r *reconciler) whyKeepTargetConfig(config configPair, raisedByOperator boo
 	return ""
 }
 
-// raisedOnTarget reports whether a retention limit keeps more on the target than on the source, and is not a value that
-// a run has copied there.
+// raisedOnTarget reports whether a retention limit keeps more on the target than on the source, and is known to differ
+// from the value that a run has copied there.
 func (r *reconciler) raisedOnTarget(config configPair) bool {
 	if config.Source == nil || config.Target == nil {
 		return false

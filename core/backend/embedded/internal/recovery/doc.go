@@ -42,8 +42,8 @@
 //     cache is trusted, it trusts all of it and scans only what the files have
 //     beyond it. Otherwise it rescans what was not known to be synced. The cache is
 //     trusted only in the same boot, and if no sync has failed. After a crash, it is not
-//     trusted for a partition that acknowledges only synced records: the process may have
-//     died before it recorded a failed sync, or the volume may have been taken away and returned.
+//     trusted with storage.sync, flush.messages or flush.ms, which promise syncs: the process may
+//     have died before it recorded a failed sync, or the volume may have been taken away and returned.
 //  4. recovery.scan checks the CRC and offsets of each batch, and applies it to
 //     the index and the producer state. Invalid bytes end the segment if nothing
 //     intact follows, or if they look like pages lost in a power failure: zeroed
