@@ -305,9 +305,7 @@ func (r *recovery) finish() error {
 		from = r.trustedBelow
 	}
 	b.Clear(r.p.ID().NumberKey(schema.KeyIndex, min(from, r.offsets.Next)), schema.PrefixEnd(r.p.ID().Key(schema.KeyIndex)))
-	if err := r.correctSegmentMetadata(b); err != nil {
-		return err
-	}
+	r.correctSegmentMetadata(b)
 	// Store the loss of the log's first records in this batch. It erases the last trace of a missing segment, so
 	// after a crash the next recovery could not find that loss again.
 	b.Change(r.p.ID().Key(schema.KeyLostStart), r.lostStart.Encode())
@@ -325,7 +323,7 @@ func (r *recovery) finish() error {
 
 // correctSegmentMetadata adds to a batch the corrections for segments that differ
 // from their metadata. The next checkpoint adds their index entries.
-func (r *recovery) correctSegmentMetadata(b *kv.Batch) (err error) {
+func (r *recovery) correctSegmentMetadata(b *kv.Batch) {
 	key := r.p.ID().NumberKey
 	// Delete the metadata of sealed segments that are gone or were rescanned.
 	described := map[int64]bool{}
@@ -352,7 +350,6 @@ func (r *recovery) correctSegmentMetadata(b *kv.Batch) (err error) {
 			b.Set(key(schema.KeyCompacted, g.Base), schema.Compacted{Extent: g.Extent, Generation: g.Generation}.Encode())
 		}
 	}
-	return err
 }
 
 // restartCompaction makes the whole log count as dirty.
