@@ -105,6 +105,27 @@ func TestTornLogIsDroppedOnlyOnceItIsKept(t *testing.T) {
 	require.Equal(t, 1, logs.FilterMessageSnippet("torn by a power failure").Len())
 }
 
+// Pebble refuses a log that ends in zeros, unless it is the last one that is needed.
+func TestZerosAfterTheLogAreNoDamageInRepeatedCrashes(t *testing.T) {
+	o := openerOn(t, disktest.New(), "/data")
+	o.Access = WriteSynced
+	m := mustOpen(t, o)
+	require.NoError(t, m.Set([]byte("kept"), []byte("value"), Acknowledged))
+	m.Abandon()
+
+	m = mustOpen(t, o)
+	require.NoError(t, m.Set([]byte("lost"), []byte("value"), Written))
+	m.Abandon()
+	overwrite(t, o, ".log", 0) // a power failure has kept only the log's length
+
+	mustOpen(t, o).Abandon()
+	m = mustOpen(t, o)
+	defer m.Abandon()
+	value, err := m.Get([]byte("kept"))
+	require.NoError(t, err)
+	require.Equal(t, "value", string(value))
+}
+
 func TestNewStoreSyncsItsDirectories(t *testing.T) {
 	for _, c := range []struct {
 		path        string
