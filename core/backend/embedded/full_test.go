@@ -2,6 +2,7 @@ package embedded_test
 
 import (
 	"strings"
+	"sync/atomic"
 	"syscall"
 	"testing"
 	"testing/synctest"
@@ -50,6 +51,30 @@ func TestSharedLogLeavesASmallDiskToTheRecords(t *testing.T) {
 			synctest.Wait() // lets a trim run
 		}
 		require.Greater(t, stored, aboveReserve*9/10)
+	})
+}
+
+// Until the trim has ended, each batch costs a sync of its own.
+func TestCrowdedSharedLogIsTrimmedAtFullSpeed(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		const partitions, requests = 100, 60
+		var syncs atomic.Int32
+		slow := errorfs.InjectorFunc(func(op errorfs.Op) error {
+			if op.Kind == errorfs.OpFileSyncData && strings.Contains(op.Path, "topics") {
+				syncs.Add(1)
+				time.Sleep(10 * time.Millisecond)
+			}
+			return nil
+		})
+		cfg := withoutSync()
+		cfg.Dir, cfg.Sync = "/data", true
+		v := &volumeBox{box: newBox(t, errorfs.Wrap(memdisk.New(volume.MetadataReserve+48<<20), slow), cfg)}
+		request := v.wideTopic(partitions)
+		for range requests {
+			v.send(request)
+		}
+		require.Less(t, syncs.Load(), int32(partitions*requests/5))
 	})
 }
 

@@ -178,5 +178,14 @@ func (t *throttle) finish() {
 	t.update()
 }
 
+// Hurry lets the running Trim, if there is one, go on without its pace.
+func (l *Log) Hurry() {
+	t := l.throttle
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.trim.urgent = true
+	t.update()
+}
+
 // Due receives a value when the log has grown enough to need a Trim.
 func (l *Log) Due() <-chan struct{} { return l.throttle.due }
