@@ -2,12 +2,11 @@ package coordinatortest
 
 import (
 	"context"
-	"slices"
-
 	"testing"
 
 	"github.com/iggykafka/gateway/coordinator"
 	"github.com/iggykafka/gateway/coordinator/memory"
+	"github.com/iggykafka/gateway/core/lists"
 )
 
 // Fake is a scripted [coordinator.Coordinator]: each method calls its function field, such as JoinFunc for Join.
@@ -181,11 +180,8 @@ func (f *Fake) Count() coordinator.Counts {
 	return coordinator.Counts{}
 }
 
-func allDead(ids []string) (out []coordinator.Description) {
-	for _, id := range ids {
-		if !slices.ContainsFunc(out, func(d coordinator.Description) bool { return d.Group == id }) {
-			out = append(out, coordinator.Description{Group: id, State: coordinator.Dead})
-		}
-	}
-	return out
+func allDead(ids []string) []coordinator.Description {
+	return lists.Map(lists.Distinct(ids), func(id string) coordinator.Description {
+		return coordinator.Description{Group: id, State: coordinator.Dead}
+	})
 }

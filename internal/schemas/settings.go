@@ -88,7 +88,8 @@ func (s Settings) tls() (*tls.Config, error) {
 		if err != nil {
 			return nil, err
 		}
-		if c.RootCAs, err = smallfile.CertPool(pem); err != nil {
+		c.RootCAs, err = smallfile.CertPool(pem)
+		if err != nil {
 			return nil, invalid("ca", s.CA+" "+err.Error())
 		}
 	}
