@@ -54,8 +54,8 @@ func TestSharedLogLeavesASmallDiskToTheRecords(t *testing.T) {
 	})
 }
 
-// Until the trim has ended, each batch costs a sync of its own.
-func TestCrowdedSharedLogIsTrimmedAtFullSpeed(t *testing.T) {
+// Appends wait for a slow trim. They neither fill the disk with copies, nor sync their own segments.
+func TestBatchesShareTheirSyncsOnASmallDisk(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		const partitions, requests = 100, 60

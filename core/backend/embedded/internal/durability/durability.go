@@ -13,8 +13,7 @@
 //     merely cannot be opened for a sync, the partition stays online and the next sync tries again.
 //     Either way the batch is in the log, so its producer gets backend.ErrOutcomeUnknown.
 //   - More load never makes a write more expensive. When the volume is the limit, appends wait for their
-//     admission, and those of the busiest connections wait longest. The exception is a disk that is short of
-//     space for the shared log (SharedLog.takes).
+//     admission, and those of the busiest connections wait longest.
 //
 // Package wal states the invariants of the shared write-ahead log.
 //

@@ -71,7 +71,7 @@ func New(on vfs.FS, name string, log *zap.Logger, now time.Time) *Dir {
 	keeper := &Keeper{fs: files}
 	return &Dir{
 		FS: files, Name: name, Path: path, Log: log, Keeper: keeper,
-		Space: &Space{fs: files, dir: path, log: log, keeper: keeper}, Quarantine: newQuarantine(files, path, now),
+		Space: newSpace(files, path, log, keeper), Quarantine: newQuarantine(files, path, now),
 		Health: &Health{fs: files, dir: path, log: log, lastHeartbeat: time.Now()},
 	}
 }

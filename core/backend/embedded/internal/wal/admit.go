@@ -88,7 +88,7 @@ func (l *Log) Admit(ctx context.Context, n int, size func(i int) int64) (_ Permi
 func (p Permit) AdmitNext(ctx context.Context, n int, size func(i int) int64) (_ Permit, count int, err error) {
 	l := p.log
 	var cost int64
-	for ; count < n && cost <= min(maxPart, l.throttle.round/16); count++ {
+	for ; count < n && cost <= min(maxPart, l.throttle.maxRound/16); count++ {
 		cost += costOf(size(count))
 	}
 	p.ticket = l.throttle.gate.TryEnter(cost)

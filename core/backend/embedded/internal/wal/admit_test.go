@@ -123,7 +123,7 @@ func TestTrimKeepsTheVolumesQueueShort(t *testing.T) {
 }
 
 func TestTrimIsDueShortlyBeforeARoundIsFull(t *testing.T) {
-	th := newThrottle(256_000)
+	th := newThrottle(256_000, largeDisk)
 	th.add(112_499)
 	require.Empty(t, th.due)
 	th.add(1)
@@ -134,14 +134,14 @@ func TestTrimIsDueShortlyBeforeARoundIsFull(t *testing.T) {
 }
 
 func TestRoundIsNeverLargerThanAFullOne(t *testing.T) {
-	th := newThrottle(256_000)
+	th := newThrottle(256_000, largeDisk)
 	th.add(1000)
 	th.beginTrim(1000, 4, false)
 	require.Equal(t, 120, fill(th))
 }
 
 func TestScarceRoomHurriesTheTrim(t *testing.T) {
-	th := newThrottle(256_000)
+	th := newThrottle(256_000, largeDisk)
 	fill(th)
 	th.beginTrim(th.size(), 2, false)
 	require.False(t, th.lags())
@@ -151,7 +151,7 @@ func TestScarceRoomHurriesTheTrim(t *testing.T) {
 
 func TestEveryWaitingWorkerWakesWhileTheTrimLags(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		th := newThrottle(256_000)
+		th := newThrottle(256_000, largeDisk)
 		th.beginTrim(0, 4, false)
 		got := make(chan bool, 5)
 		for range cap(got) {
@@ -173,7 +173,7 @@ func TestEveryWaitingWorkerWakesWhileTheTrimLags(t *testing.T) {
 
 func TestSlowWriterLosesItsRoomOnlyIfTheVolumeCanTakeMore(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		th := newThrottle(1 << 30)
+		th := newThrottle(1<<30, largeDisk)
 		th.gate.TryEnter(minWindow)
 		th.add(maxGroup)
 		time.Sleep(time.Minute)

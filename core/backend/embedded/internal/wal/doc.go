@@ -20,8 +20,8 @@
 //     segment that was deleted or compacted. It leaves no hole in a file, unless the log is damaged.
 //  6. Recovery can give lost positions to new records. So a partition takes no append until its
 //     entries from earlier processes are durably gone.
-//  7. The groups have at most Options.MaxBytes. Appends wait for the trim instead of filling it (throttle.go).
-//     One that it cannot take nevertheless, as after a failure, syncs its own segment.
+//  7. The groups have at most Options.MaxBytes. Appends wait for the trim instead of filling it, or a small
+//     disk (throttle.go). One that it cannot take nevertheless, as after a failure, syncs its own segment.
 //  8. Compaction removes a record only after trimming its copy from the log.
 //
 // This package keeps 1, 4 and 7, and its caller, package durability, the others.

@@ -36,7 +36,7 @@ func TestInterruptedWriteIsToldFromDamage(t *testing.T) {
 
 func TestWitnessFollowsItsFileInFewSteps(t *testing.T) {
 	files := volume.NewMemoryFS()
-	log := New(files, "/wal", Options{MaxBytes: 1 << 20, WitnessDir: "/", Run: func(commit func() error) error { return commit() }})
+	log := newLog(files, 1<<20)
 	lengths := map[int64]bool{}
 	for i := range int64(1000) {
 		<-log.Append(Entry{segment, i, []byte("x")}, func() {}).Start()

@@ -16,14 +16,19 @@ import (
 // every round is full. A trim therefore speeds up only as far as it must to end before the next round
 // is full. If the volume cannot do that, appends wait, and are admitted as the trim advances. Admitting
 // them only at its end would store as much, but in bursts that are seconds apart.
+//
+// The entries are second copies of records, which must not make a small disk look full. So a round shrinks with the
+// spare space.
 type throttle struct {
-	round int64 // the size of a full one
-	due   chan struct{}
-	gate  *fair.Gate // has the appends from their admission until they are durable (admit.go)
+	maxRound int64
+	spare    func() int64 // Options.Spare
+	due      chan struct{}
+	gate     *fair.Gate // has the appends from their admission until they are durable (admit.go)
 	// backlogged is set while the volume has a full commit to write. No permit lapses then.
 	backlogged atomic.Bool
 
 	mu       sync.Mutex
+	round    int64 // the size of a full one
 	arrived  int64 // in this round
 	buffered int64 // appended, and in memory until its commit ends
 	window   window
@@ -38,6 +43,14 @@ type progress struct {
 	urgent                    bool // it runs at full speed
 }
 
+const (
+	// roundsInSpare is how many rounds fit into the spare space. Records take up to half of that space before it is
+	// measured again, and the log's two rounds must fit into the other half.
+	roundsInSpare = 5
+	// minRound lets appends go on when hardly any space is left, or none: the disk decides which of them to reject.
+	minRound = 1 << 20
+)
+
 // minCost is the least that an entry counts. It bounds their number, and so the memory that describes them.
 const minCost = 512
 
@@ -47,10 +60,11 @@ const maxBuffered = 96 << 20
 
 func costOf(dataSize int64) int64 { return max(entryHeaderSize+dataSize, minCost) }
 
-// newThrottle gives each of the two rounds 15/32 of the log. The remaining sixteenth is for entries that skip
-// admission.
-func newThrottle(maxBytes int64) *throttle {
-	t := &throttle{round: maxBytes * 15 / 32, due: make(chan struct{}, 1)}
+// newThrottle gives each of the two rounds up to 15/32 of the log. The remaining sixteenth is for entries that
+// skip admission.
+func newThrottle(maxBytes int64, spare func() int64) *throttle {
+	round := maxBytes * 15 / 32
+	t := &throttle{maxRound: round, round: round, spare: spare, due: make(chan struct{}, 1)}
 	t.gate = fair.NewGate(min(minWindow, t.round), fair.Options{
 		Allowance: allowance, Headroom: min(headroom, t.round/32), Lapse: writeLapse, Extend: t.backlogged.Load,
 	})
@@ -88,8 +102,16 @@ func (t *throttle) lags() bool {
 	return p.urgent || t.room() < t.round/16 || (p.begun+1)*t.dueAt() <= p.segments*t.arrived
 }
 
-// update recomputes how many bytes may be admitted, and wakes a worker of the trim if that lags; mu is held.
+// update recomputes the size of a round and how many bytes may be admitted. It asks for a trim if one is due, and wakes
+// a worker of the running one if that lags; mu is held.
 func (t *throttle) update() {
+	t.round = min(t.maxRound, max(t.spare()/roundsInSpare, minRound))
+	if t.arrived >= t.dueAt() {
+		select {
+		case t.due <- struct{}{}:
+		default:
+		}
+	}
 	t.backlogged.Store(t.buffered >= maxGroup)
 	t.gate.SetLimit(min(t.window.size(), t.room(), maxBuffered-t.buffered))
 	if t.lags() {
@@ -111,12 +133,6 @@ func (t *throttle) add(size int64) {
 	defer t.mu.Unlock()
 	t.arrived += size
 	t.buffered += size
-	if t.arrived >= t.dueAt() {
-		select {
-		case t.due <- struct{}{}:
-		default:
-		}
-	}
 	t.update()
 }
 
@@ -142,11 +158,9 @@ func (t *throttle) beginTrim(bytes int64, segments int, urgent bool) {
 	defer t.mu.Unlock()
 	t.trim = progress{bytes: bytes, segments: int64(segments), urgent: urgent}
 	t.arrived -= bytes
-	if t.arrived < t.dueAt() {
-		select {
-		case <-t.due:
-		default:
-		}
+	select {
+	case <-t.due: // update asks again if the next round is nearly full too
+	default:
 	}
 	t.update()
 }
@@ -175,15 +189,6 @@ func (t *throttle) finish() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.trim.finished++
-	t.update()
-}
-
-// Hurry lets the running Trim, if there is one, go on without its pace.
-func (l *Log) Hurry() {
-	t := l.throttle
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	t.trim.urgent = true
 	t.update()
 }
 

@@ -24,7 +24,7 @@ func fill(th *throttle) (n int) {
 }
 
 func TestAppendsAreAdmittedAsTheTrimAdvances(t *testing.T) {
-	th := newThrottle(256_000)
+	th := newThrottle(256_000, largeDisk)
 	require.Equal(t, 120, fill(th))
 	require.Len(t, th.due, 1)
 	th.beginTrim(th.size(), 4, false)
@@ -41,8 +41,40 @@ func TestAppendsAreAdmittedAsTheTrimAdvances(t *testing.T) {
 	require.Len(t, th.due, 1)
 }
 
+func TestRoundFollowsTheSpareSpace(t *testing.T) {
+	var spare int64
+	th := newThrottle(1<<30, func() int64 { return spare })
+	for _, c := range []struct{ spare, round int64 }{
+		{100 << 20, 20 << 20},
+		{0, minRound},
+		{-volume.MetadataReserve, minRound},
+		{1 << 40, 480 << 20},
+	} {
+		spare = c.spare
+		th.beginTrim(0, 0, false)
+		require.Equal(t, c.round, th.room(), c)
+	}
+}
+
+// Large appends take space, but add no entry that would ask for the trim.
+func TestRoundThatShrinksBelowItsEntriesIsTrimmed(t *testing.T) {
+	spare := int64(1 << 30)
+	th := newThrottle(1<<30, func() int64 { return spare })
+	th.add(10 << 20)
+	th.committed(10 << 20)
+	require.Empty(t, th.due)
+
+	spare = 20 << 20
+	th.stored(maxPart, volume.PageSyncs{})
+	require.Nil(t, th.gate.TryEnter(maxPart))
+	require.Len(t, th.due, 1)
+	th.beginTrim(th.size(), 1, false)
+	th.finish()
+	require.NotNil(t, th.gate.TryEnter(maxPart))
+}
+
 func TestEntriesOfAppendsThatGaveUpStillCount(t *testing.T) {
-	th := newThrottle(1 << 40)
+	th := newThrottle(1<<40, largeDisk)
 	th.add(maxBuffered)
 	require.Nil(t, th.gate.TryEnter(maxPart))
 	th.committed(1)

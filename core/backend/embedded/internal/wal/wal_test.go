@@ -3,6 +3,7 @@ package wal
 import (
 	"bytes"
 	"io"
+	"math"
 	"slices"
 	"testing"
 
@@ -74,8 +75,10 @@ func TestGroupIsFoundAfterLongDamage(t *testing.T) {
 	}
 }
 
+func largeDisk() int64 { return math.MaxInt64 }
+
 func newLog(files *volume.FS, maxBytes int64) *Log {
-	return New(files, "/wal", Options{MaxBytes: maxBytes, WitnessDir: "/", Run: func(commit func() error) error { return commit() }})
+	return New(files, "/wal", Options{MaxBytes: maxBytes, Spare: largeDisk, WitnessDir: "/", Run: func(commit func() error) error { return commit() }})
 }
 
 func TestEntryThatChangesAfterTheScanIsNotRestored(t *testing.T) {
