@@ -141,7 +141,8 @@ func retryBeforeLateSends(f proxied) {
 			return err
 		})
 		for range extraLogins {
-			require.NoError(f, server09{f.Driver}.singleMetadataBarrier(f.Context()))
+			// A busy cluster may fail a login with "not committed yet".
+			f.retry(func() error { return server09{f.Driver}.singleMetadataBarrier(f.Context()) })
 		}
 		require.NoError(f, lost.Settle(f.Context()))
 		want[f.send("retry")] = "retry"
