@@ -114,6 +114,31 @@ func TestPowerFailureThatRemovesANewFileIsNoDamage(t *testing.T) {
 	})
 }
 
+// Linux's own file systems sync a removed directory without an error, but libfuse does not.
+func TestTopicIsDeletedWhileItsDirectoryIsSynced(t *testing.T) {
+	withNewSegment(t, func(t *testing.T, v *volumeBox, p backend.Partition, dir string, batch recordtest.Batch) {
+		v.inject(func(op errorfs.Op) error {
+			if !isSync(op) || !strings.HasSuffix(op.Path, dir) {
+				return nil
+			}
+			time.Sleep(time.Second)
+			_, err := v.fs.Stat(op.Path)
+			return err
+		})
+		var producer sync.WaitGroup
+		producer.Go(func() { assert.NotErrorIs(t, appendOne(v.store, p, batch).Err, backend.ErrStorage) })
+		synctest.Wait()
+		require.NoError(t, v.store.DeleteTopic(t.Context(), p.Topic))
+		producer.Wait()
+
+		v.wait(time.Minute)
+		require.NoError(t, v.health())
+		require.Zero(t, v.reopenings())
+		require.Empty(t, v.logs.FilterLevelExact(zap.ErrorLevel).All())
+		put(v.box, newTopic(v.box, "t"), batch)
+	})
+}
+
 // librdkafka sends a request for each partition.
 func TestNewPartitionsShareTheSyncsOfTheirDirectory(t *testing.T) {
 	t.Parallel()

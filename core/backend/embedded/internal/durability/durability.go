@@ -60,9 +60,8 @@ type Tracker interface {
 	// CreatedFile is called after the file of a new segment has been created in dir, and before records are written to
 	// it. A mode that promises durability starts a sync of dir.
 	CreatedFile(dir string) error
-	// BeforeCheckpoint waits until that sync has ended, so that the metadata names no file that a power failure could
-	// still remove. If the sync has failed, the partition is offline.
-	BeforeCheckpoint()
+	// AwaitName waits until that sync has ended. If it has failed, the partition is offline.
+	AwaitName()
 	// Wrote is called after a batch has been written to the last segment. It shows the batch to readers, at once or
 	// after its sync.
 	Wrote(Write)

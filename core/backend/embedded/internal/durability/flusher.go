@@ -33,7 +33,7 @@ type flusher struct {
 // CreatedFile leaves the directory to the first sync of the file.
 func (*flusher) CreatedFile(string) error { return nil }
 
-func (*flusher) BeforeCheckpoint() {}
+func (*flusher) AwaitName() {}
 
 func (f *flusher) Wrote(w Write) { f.log.Show(w.File, 0, w.Extent) }
 

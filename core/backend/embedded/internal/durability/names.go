@@ -54,12 +54,12 @@ func (n *names) created(path string) (*dirSync, error) {
 	n.tasks.Go(func() {
 		defer n.slots.Release()
 		defer dir.Close()
-		err := previous.wait(context.Background())
+		err := previous.result()
 		n.begin(s)
 		if err == nil {
-			err = n.dir.Health.Watch(dir.Sync)
+			err = n.sync(path, dir)
 		}
-		n.end(path, s, cmp.Or(err, parent.wait(context.Background())))
+		n.end(path, s, cmp.Or(err, parent.result()))
 	})
 	return s, nil
 }
@@ -80,10 +80,16 @@ func (n *names) begin(s *dirSync) {
 	s.begun = true
 }
 
-func (n *names) end(path string, s *dirSync, err error) {
+// sync syncs a directory. A failure is recorded here, and not again by the syncs and partitions that it fails.
+func (n *names) sync(path string, dir volume.File) error {
+	err := n.dir.Health.Watch(dir.Sync)
 	if err != nil {
 		n.dir.Health.SyncFailed(fmt.Errorf("%s: %w", path, err))
 	}
+	return err
+}
+
+func (n *names) end(path string, s *dirSync, err error) {
 	s.end(err)
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -115,17 +121,26 @@ func (s *dirSync) ended() bool {
 	}
 }
 
-// wait returns the error of the sync, or that of the context.
+// wait waits until the sync has succeeded or failed. The error is the context's.
 func (s *dirSync) wait(ctx context.Context) error {
-	if s == nil {
+	if s.ended() {
 		return nil
 	}
 	select {
 	case <-s.done:
-		return s.err
+		return nil
 	case <-ctx.Done():
 		return ctx.Err()
 	}
+}
+
+// result waits for the sync, and returns its error.
+func (s *dirSync) result() error {
+	if s == nil {
+		return nil
+	}
+	<-s.done
+	return s.err
 }
 
 // then calls f with the sync's error once it has ended. Such functions run in the order of the calls of then.

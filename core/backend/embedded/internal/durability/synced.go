@@ -108,15 +108,16 @@ func (t *syncTracker) CreatedFile(dir string) error {
 	if err != nil {
 		return err
 	}
-	name.then(func(err error) { _ = t.mode.syncer.checkSync(t.log, err) })
+	name.then(func(err error) {
+		if err != nil && t.log.Err() == nil {
+			t.mode.syncer.takeOffline(t.log, err)
+		}
+	})
 	t.name.Store(name)
 	return nil
 }
 
-func (t *syncTracker) BeforeCheckpoint() { t.awaitName() }
-
-// awaitName returns once the name of the last segment's file is durable, or the partition is offline.
-func (t *syncTracker) awaitName() { _ = t.name.Load().wait(context.Background()) }
+func (t *syncTracker) AwaitName() { _ = t.name.Load().result() } // a failure has taken the partition offline
 
 func (t *syncTracker) Wrote(w Write) {
 	if w.position() == 0 {
@@ -275,7 +276,7 @@ func (t *syncTracker) runSync(f *segment.File, run *runningSync) {
 	if status, _ := t.log.Status(); status.Last.File == f {
 		err := syncer.Dir.Health.Watch(func() error { return syncer.syncFile(t.log, f) })
 		if err == nil {
-			t.awaitName()
+			t.AwaitName()
 			t.showSynced(f, status.Last.Extent)
 		} else if t.log.Err() == nil { // a failed fsync would have taken the partition offline
 			run.openErr = t.mode.guard.WriteError(fmt.Errorf("sync %s: %w", t.log.ID(), err))
@@ -311,12 +312,9 @@ func (s *pendingSync) awaitSharedLog(ctx context.Context) error {
 	if err := s.commit.Wait(ctx); err != nil {
 		return err
 	}
-	if name := s.tracker.name.Load(); !name.ended() {
-		select {
-		case <-name.done: // if the sync has failed, the partition is offline, which awaitSegment reports
-		case <-ctx.Done():
-			return ctx.Err()
-		}
+	// If the sync of the file's name fails, the partition is offline, which awaitSegment reports.
+	if err := s.tracker.name.Load().wait(ctx); err != nil {
+		return err
 	}
 	// The batch is now visible, unless the commit has failed or an earlier append is not synced.
 	s.commit = nil

@@ -2,11 +2,14 @@ package durability
 
 import (
 	"context"
+	"strings"
+	"sync/atomic"
 	"syscall"
 	"testing"
 	"testing/synctest"
 
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
+	"github.com/google/uuid"
 	"github.com/stretchr/testify/require"
 
 	"github.com/iggykafka/gateway/core/backend"
@@ -122,6 +125,30 @@ func TestAppendSyncsItsSegmentIfTheSharedLogFails(t *testing.T) {
 		p.acknowledge(small)
 		require.EqualValues(t, 1, p.status().HighWatermark)
 		require.ErrorIs(t, s.Dir.Health.SyncErr(), syscall.EIO)
+	})
+}
+
+func TestFailedSyncOfADirectoryIsRecordedOnce(t *testing.T) {
+	withStore(t, func(t *testing.T, s *store) {
+		var recorded atomic.Int32
+		s.disk.Inject(func(op errorfs.Op) error {
+			if strings.HasSuffix(op.Path, "SYNC_FAILED") && op.Kind != errorfs.OpFileClose {
+				recorded.Add(1)
+			}
+			if op.Kind == errorfs.OpFileSync && strings.HasSuffix(op.Path, uuid.Nil.String()) {
+				return syscall.EIO
+			}
+			return nil
+		})
+		for range 3 { // the later partitions inherit the failure
+			p := s.addLog(s.synced)
+			require.NoError(t, p.CreatedFile(s.Dir.TopicPath(uuid.Nil)))
+			synctest.Wait()
+			require.ErrorIs(t, p.Err(), syscall.EIO)
+			s.requireLogged("cannot sync a partition")
+		}
+		require.ErrorIs(t, s.Dir.Health.SyncErr(), syscall.EIO)
+		require.EqualValues(t, 1, recorded.Load())
 	})
 }
 

@@ -41,10 +41,15 @@ func (s Syncer) checkSync(p Log, err error) error {
 	if !errors.Is(err, volume.ErrFsync) || p.Err() != nil {
 		return err
 	}
-	p.ID().Logger(s.Dir.Log).Error("cannot sync a partition to disk; it is offline until the store has reopened, which it does when the disk works", storeerr.Field(err))
 	s.Dir.Health.SyncFailed(fmt.Errorf("%s: %w", p.ID(), err))
-	p.Fail(err)
+	s.takeOffline(p, err)
 	return err
+}
+
+// takeOffline fails a partition after a failed sync that Health.SyncFailed has recorded.
+func (s Syncer) takeOffline(p Log, err error) {
+	p.ID().Logger(s.Dir.Log).Error("cannot sync a partition to disk; it is offline until the store has reopened, which it does when the disk works", storeerr.Field(err))
+	p.Fail(err)
 }
 
 // FailRecovery takes a partition offline that could not be recovered. If err is a failed sync, the store will also

@@ -46,7 +46,7 @@ func (p *Log) AddCheckpoint(b *kv.Batch, synced bool) {
 // which the caller must commit; w is held, and other checkpoints are paused. It returns false, and adds
 // nothing, if the partition is deleted or offline.
 func (p *Log) addCheckpointLocked(b *kv.Batch, synced bool) bool {
-	p.durable.BeforeCheckpoint()
+	p.durable.AwaitName() // the metadata must name no file that a power failure could still remove
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.failure != nil {
