@@ -60,8 +60,9 @@ func TestBatchIsHiddenUntilTheNameOfItsFileIsDurable(t *testing.T) {
 		var acknowledged atomic.Bool
 		go func() { acknowledged.Store(appendOne(v.store, p, batch).Err == nil) }()
 		synctest.Wait()
-		require.Zero(t, v.end(p))
-		require.False(t, acknowledged.Load())
+		// With require, a failure would hang the test, because closing the store waits for the sync.
+		assert.Zero(t, v.end(p))
+		assert.False(t, acknowledged.Load())
 
 		release(nil)
 		synctest.Wait()
