@@ -16,6 +16,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/iggykafka/gateway/core/backend"
+	"github.com/iggykafka/gateway/internal/storage"
 	"github.com/iggykafka/gateway/internal/storage/entrysync"
 )
 
@@ -39,6 +40,11 @@ func (b metadataBox) commitTo(group string, offset int64, ps ...backend.Partitio
 		commits = append(commits, backend.Commit{Partition: p, CommittedOffset: backend.CommittedOffset{Offset: offset}})
 	}
 	return b.store.CommitOffsets(b.Context(), group, commits)
+}
+
+func (b metadataBox) commitWithEntry(offset int64, entry *storage.AttachedEntry) error {
+	commit := backend.Commit{Partition: b.known, CommittedOffset: backend.CommittedOffset{Offset: offset}}
+	return b.store.CommitOffsets(storage.WithAttachedEntry(b.Context(), entry), "group", []backend.Commit{commit})
 }
 
 func (b metadataBox) setEntry(value []byte) error {
@@ -86,6 +92,9 @@ func TestMetadataIsShownAndAcknowledgedOnlyOnceItIsSynced(t *testing.T) {
 		"a deleted state":  func(b metadataBox) error { return b.store.SaveGroup(b.Context(), "saved", nil) },
 		"an entry":         func(b metadataBox) error { return b.setEntry([]byte("new")) },
 		"a deleted entry":  func(b metadataBox) error { return b.setEntry(nil) },
+		"a commit with an attached entry": func(b metadataBox) error {
+			return b.commitWithEntry(8, &storage.AttachedEntry{Kind: "kind", Name: "name"})
+		},
 		"an expired offset": func(b metadataBox) error {
 			_, err := b.store.ExpireOffsets(b.Context(), "group", time.Now().Add(time.Hour), nil)
 			return err
@@ -113,6 +122,33 @@ func TestMetadataIsShownAndAcknowledgedOnlyOnceItIsSynced(t *testing.T) {
 				assert.Equal(t, after, b.shown())
 			})
 		}
+	}
+}
+
+func TestAttachedEntrySharesTheFateOfItsOffsets(t *testing.T) {
+	t.Parallel()
+	for _, outcome := range []error{nil, syscall.EIO} {
+		onVolume(t, fmt.Sprint("sync error ", outcome), true, func(t *testing.T, v *volumeBox) {
+			b := newMetadataBox(t, v)
+			entry := &storage.AttachedEntry{Kind: "kind", Name: "name", Value: []byte("new")}
+			outcomes, result := b.holdSyncs(), make(chan error, 1)
+			go func() { result <- b.commitWithEntry(8, entry) }()
+			outcomes <- outcome
+			synctest.Wait()
+			assert.Len(t, result, 1, "one sync covers both")
+			close(outcomes)
+			require.ErrorIs(t, <-result, outcome)
+			assert.Equal(t, outcome == nil, entry.Stored)
+
+			v.mend()
+			v.remount()
+			offsets, err := v.store.FetchOffsets(t.Context(), "group", nil)
+			require.NoError(t, err)
+			entries, err := v.store.Entries(t.Context(), "kind")
+			require.NoError(t, err)
+			assert.Equal(t, entry.Stored, offsets[b.known].Offset == 8)
+			assert.Equal(t, entry.Stored, string(entries["name"]) == "new")
+		})
 	}
 }
 

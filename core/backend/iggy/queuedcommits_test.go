@@ -8,6 +8,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/iggykafka/gateway/core/backend"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/journal"
+	"github.com/iggykafka/gateway/internal/storage"
 	"github.com/iggykafka/gateway/internal/util/tasks"
 )
 
@@ -39,4 +41,16 @@ func TestQueuedCommitsKeepTheirOrder(t *testing.T) {
 	}
 	require.EqualValues(t, 4, pipeline("rewound", 1, 9, 7, 8, 4)[p].Offset)
 	require.Empty(t, pipeline("deleted", 5, -1))
+}
+
+// A transaction's offsets were admitted without its completion, and must be stored even if both do not fit one write.
+func TestAttachedEntryThatDoesNotFitIsLeftToTheCaller(t *testing.T) {
+	b := newBox09(t)
+	p := b.create("t")
+	entry := &storage.AttachedEntry{Kind: "kind", Name: "name", Value: make([]byte, journal.MaxCommit)}
+	require.NoError(t, b.store.CommitOffsets(storage.WithAttachedEntry(t.Context(), entry), "g", []backend.Commit{{Partition: p}}))
+	require.False(t, entry.Stored)
+	stored, err := b.store.FetchOffsets(t.Context(), "g", nil)
+	require.NoError(t, err)
+	require.Contains(t, stored, p)
 }

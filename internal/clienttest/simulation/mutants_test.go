@@ -114,7 +114,7 @@ var generalMutants = []mutant{
 		always, "aborted read: ",
 	},
 	{
-		"offsets of a transaction not committed", "commitPending",
+		"offsets of a transaction not committed", "notSuperseded",
 		"!found || !o.SupersededBy(current)", "!found || o.SupersededBy(current)",
 		func(p plan) bool { return p.Copiers }, "duplicated: |partial transaction: ",
 	},

@@ -141,9 +141,13 @@ func (s *crashingStore) WriteMarkers(ctx context.Context, m host.Marker, partiti
 	return nil, nil
 }
 
-func (s *crashingStore) CommitOffsets(ctx context.Context, group string, offsets []host.CommittedOffset) error {
+// CommitAndSave can also crash between its two parts, as on a backend that needs two writes for them.
+func (s *crashingStore) CommitAndSave(ctx context.Context, group string, offsets []host.CommittedOffset, id string, state []byte) error {
 	if s.crashed(group) {
 		return errCrashed
 	}
-	return s.Store.CommitOffsets(ctx, group, offsets)
+	if s.crashed(id) {
+		return errors.Join(s.CommitOffsets(ctx, group, offsets), errCrashed)
+	}
+	return s.Store.CommitAndSave(ctx, group, offsets, id, state)
 }

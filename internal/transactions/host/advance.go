@@ -88,42 +88,54 @@ func (h *Host) complete(ctx context.Context, e *entry) error {
 			return fmt.Errorf("write markers: %w", err)
 		}
 	}
-	hasOffsets := s.Phase == transaction.PrepareCommit && len(s.Groups) > 0
-	if hasOffsets {
-		for _, g := range s.Groups {
-			if err := h.commitPending(ctx, g); err != nil {
-				return fmt.Errorf("commit the offsets of group %q: %w", g.ID, err)
-			}
-		}
-	}
-	h.install(e, s.Complete(time.Now()))
+	completed := s.Complete(time.Now())
 	// If the completed state is not saved, a restart repeats this function. Writing a marker again
 	// is harmless, so the save can be deferred. Committing offsets again is not, because the group
 	// may have been deleted in between, so with offsets the state is saved now.
-	e.saved = saveDeferred
-	if hasOffsets {
-		return h.save(ctx, e)
+	saved := saveDeferred
+	if s.Phase == transaction.PrepareCommit && len(s.Groups) > 0 {
+		if err := h.commitPending(ctx, e.id, s.Groups, completed); err != nil {
+			return err
+		}
+		saved = saveDone
+	}
+	h.install(e, completed)
+	e.saved = saved
+	return nil
+}
+
+// commitPending commits the offsets that a transaction holds for its groups. It saves the completed
+// state of the transactional ID with those of the last group.
+func (h *Host) commitPending(ctx context.Context, id string, groups []state.Group, completed *state.State) error {
+	for i, g := range groups {
+		offsets, err := h.notSuperseded(ctx, g)
+		switch {
+		case err != nil:
+		case i == len(groups)-1:
+			err = h.store.CommitAndSave(ctx, g.ID, offsets, id, completed.Encode())
+		case len(offsets) > 0:
+			err = h.store.CommitOffsets(ctx, g.ID, offsets)
+		}
+		if err != nil {
+			return fmt.Errorf("commit the offsets of group %q: %w", g.ID, err)
+		}
 	}
 	return nil
 }
 
-// commitPending commits the offsets that the transaction holds for a group, except where a later
+// notSuperseded returns the offsets that a transaction holds for a group, except where a later
 // commit has superseded them.
-func (h *Host) commitPending(ctx context.Context, g state.Group) error {
+func (h *Host) notSuperseded(ctx context.Context, g state.Group) (offsets []CommittedOffset, _ error) {
 	committed, err := h.fetchCommitted(ctx, g.ID, lists.Map(g.Offsets, func(o state.PendingOffset) transaction.Partition { return o.Partition }))
 	if err != nil {
-		return err
+		return nil, err
 	}
-	var offsets []CommittedOffset
 	for _, o := range g.Offsets {
 		if current, found := committed[o.Partition]; !found || !o.SupersededBy(current) {
 			offsets = append(offsets, toCommitted(o))
 		}
 	}
-	if len(offsets) == 0 {
-		return nil
-	}
-	return h.store.CommitOffsets(ctx, g.ID, offsets)
+	return offsets, nil
 }
 
 func toCommitted(o state.PendingOffset) CommittedOffset {

@@ -9,7 +9,7 @@
 //     pending offsets (those from TxnOffsetCommit).
 //  2. A marker is written to each partition.
 //  3. For a commit, the pending offsets become the groups' committed offsets.
-//  4. The completion is saved.
+//  4. The completion is saved. The gateway's own backends do that in the write of step 3, unless a plugin wraps them.
 //
 // Steps 2 and 3 can be repeated, so a host that loads a decision after a crash simply
 // carries it out again. End runs the steps before it returns, so the producer's next

@@ -34,6 +34,8 @@ type Store interface {
 	AdmitOffsets(ctx context.Context, group string, offsets []CommittedOffset) error
 	// CommitOffsets durably stores offsets that AdmitOffsets has accepted, all or none.
 	CommitOffsets(ctx context.Context, group string, offsets []CommittedOffset) error
+	// CommitAndSave is CommitOffsets, if there are any, followed by Save. A store may do both in one write.
+	CommitAndSave(ctx context.Context, group string, offsets []CommittedOffset, id string, state []byte) error
 }
 
 // ErrOffsetLimit is returned by Store.AdmitOffsets when the store has no capacity for the offsets.

@@ -13,6 +13,7 @@ import (
 
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/internal/filerange/rangelog"
+	"github.com/iggykafka/gateway/internal/storage"
 )
 
 var errOwned = fmt.Errorf("%w: %s belongs to the gateway's schema registry", backend.ErrInternalTopic, TopicName)
@@ -48,6 +49,12 @@ func (g *guard) RangeReader(self backend.Logs) rangelog.Reader {
 		return nil
 	}
 	return rangelog.Of(g.Backend)
+}
+
+// TakesAttachedEntries implements storage.AttachedEntryTaker.
+func (g *guard) TakesAttachedEntries(self backend.Offsets) bool {
+	own, _ := self.(*guard)
+	return own == g && storage.TakesAttachedEntries(g.Backend)
 }
 
 // owns reports whether id is the protected topic. If the topic cannot be looked up, owns returns false, and leaves it

@@ -16,6 +16,7 @@ import (
 	"github.com/iggykafka/gateway/internal/scaleout"
 	"github.com/iggykafka/gateway/internal/schemas/registry/catalog"
 	"github.com/iggykafka/gateway/internal/schemas/registry/store"
+	"github.com/iggykafka/gateway/internal/storage"
 )
 
 func TestGuardRefusesOnlyWhatHarmsTheRegistry(t *testing.T) {
@@ -185,4 +186,14 @@ func TestGuardKeepsFetchWithoutCopying(t *testing.T) {
 	b := store.Guard(withRanges{}, zap.NewNop())
 	require.NotNil(t, rangelog.Of(b))
 	require.Nil(t, b.(rangelog.Provider).RangeReader(noLookups{b}), "a decorator's Read must not be bypassed")
+}
+
+type withAttachedEntries struct{ backend.Backend }
+
+func (withAttachedEntries) TakesAttachedEntries(backend.Offsets) bool { return true }
+
+func TestGuardTakesAttachedEntries(t *testing.T) {
+	b := store.Guard(withAttachedEntries{}, zap.NewNop())
+	require.True(t, storage.TakesAttachedEntries(b))
+	require.False(t, b.(storage.AttachedEntryTaker).TakesAttachedEntries(noLookups{b}), "a decorator's ChangeEntries must not be bypassed")
 }
