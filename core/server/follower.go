@@ -1,6 +1,10 @@
 package server
 
-import "time"
+import (
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
 
 // A connection can be read while a request is in flight. This detects a disconnect,
 // which cancels a waiting call, and prefetches the next request.
@@ -63,7 +67,8 @@ func (c *conn) follow(left time.Duration) {
 		c.end(err)
 		return
 	}
-	if isFetch(t.frame.Payload) {
+	// Most other requests need less stack, and an idle connection should keep a small one.
+	if t.is(kmsg.Fetch) {
 		growStack()
 	}
 	c.run(t)
