@@ -167,6 +167,7 @@ waits_in() {
 		--storage.dir "$1/gateway-waits" --groups.initial_rebalance_delay 0s
 	"$bench" -only waits -rounds 2 -partitions 200 -program 'python3 bench/librdkafka-waits.py' \
 		-program "java -cp $KAFKA_HOME/libs/* bench/Waits.java" 127.0.0.1:19095 127.0.0.1:19092
+	"$bench" -only joins -rounds 2 -warmup 2 -partitions 200 127.0.0.1:19095 127.0.0.1:19092
 	stop_servers
 }
 
