@@ -7,7 +7,7 @@
 #   defaults    throughput and latency with every server's default settings, so that only the gateways call fsync
 #   stock       the same with the producers of Java and librdkafka, and their default settings
 #   unsynced    the embedded store with and without storage.sync
-#   waits       the operations for which a client waits one at a time, on the local disk and on the volume; requires root
+#   waits       the operations for which a client waits one at a time, and joins, on the local disk and on the volume; requires root
 #   production  the loads of defaults with TLS and SCRAM, with fsync in Kafka too, and the CPU times
 #   clients     the CPU time for each operation of many clients that each do little; Kafka runs the everyday ones
 #   rarer       the other operations, beside Kafka
