@@ -109,15 +109,16 @@ func (h *Host) complete(ctx context.Context, e *entry) error {
 func (h *Host) commitPending(ctx context.Context, id string, groups []state.Group, completed *state.State) error {
 	for i, g := range groups {
 		offsets, err := h.notSuperseded(ctx, g)
-		switch {
-		case err != nil:
-		case i == len(groups)-1:
+		if err != nil {
+			return fmt.Errorf("read the offsets of group %q: %w", g.ID, err)
+		}
+		if i == len(groups)-1 {
 			err = h.store.CommitAndSave(ctx, g.ID, offsets, id, completed.Encode())
-		case len(offsets) > 0:
+		} else if len(offsets) > 0 {
 			err = h.store.CommitOffsets(ctx, g.ID, offsets)
 		}
 		if err != nil {
-			return fmt.Errorf("commit the offsets of group %q: %w", g.ID, err)
+			return fmt.Errorf("store the offsets of group %q and the completion: %w", g.ID, err)
 		}
 	}
 	return nil
