@@ -45,6 +45,9 @@ type action struct {
 // producePath is the one action whose result has a new form, for the next record.
 const producePath = "produce"
 
+// resetPath is offered only to a user who may read one of the group's topics.
+const resetPath = "reset-offsets"
+
 func allActions(topics topicActions, groups groupActions, records recordActions) []action {
 	return []action{
 		{menuItem{"create-topic", "Create a topic", "topics", kmsg.ACLOperationCreate}, topics.loadNewTopic, (*actionPage).createTopic, topics.reportCreated},
@@ -53,10 +56,10 @@ func allActions(topics topicActions, groups groupActions, records recordActions)
 		{menuItem{"edit-configs", "Edit configs", "topic", kmsg.ACLOperationAlterConfigs}, topics.loadConfigs, topics.editConfigs, topics.reportConfigs},
 		{menuItem{"add-partitions", "Add partitions", "topic", kmsg.ACLOperationAlter}, topics.loadTopic, (*actionPage).addPartitions, reportPartitions},
 		{menuItem{"empty-topic", "Empty the topic", "topic", kmsg.ACLOperationDelete}, topics.loadEmpty, (*actionPage).emptyTopic, reportEmptied},
-		{menuItem{"delete-topic", "Delete the topic", "topic", kmsg.ACLOperationDelete}, topics.loadTopic, (*actionPage).deleteTopic, reportDeleted},
-		{menuItem{"reset-offsets", "Reset offsets", "group", read}, groups.loadReset, (*actionPage).resetOffsets, reportReset},
+		{menuItem{"delete-topic", "Delete the topic", "topic", kmsg.ACLOperationDelete}, topics.loadTopic, (*actionPage).deleteTopic, topics.reportDeleted},
+		{menuItem{resetPath, "Reset offsets", "group", read}, groups.loadReset, (*actionPage).resetOffsets, reportReset},
 		{menuItem{"skip-record", "Skip a record", "group", ofRecord}, groups.loadSkip, (*actionPage).skipRecord, groups.reportSkipped},
-		{menuItem{"delete-group", "Delete the group", "group", kmsg.ACLOperationDelete}, groups.loadGroup, (*actionPage).deleteGroup, reportDeleted},
+		{menuItem{"delete-group", "Delete the group", "group", kmsg.ACLOperationDelete}, groups.loadDelete, (*actionPage).deleteGroup, groups.reportDeleted},
 	}
 }
 
@@ -67,13 +70,14 @@ type actionPage struct {
 	Form      url.Values // the fields as they were typed; a link can prefill them only from a stored record
 	Submitted bool
 	Off       []string
-	// Token lets the form work once; see submissions.go. TopicID ties it to the topic that has the Name now.
-	Token, TopicID string
-	Problem        error
+	// Token lets the form work once; see submissions.go.
+	Token   string
+	Basis   basis
+	Problem error
 	// outcome has the parameters of the URL that a success redirects to; see outcome.go.
 	outcome url.Values
 	// Done is the message of a success, and Next is the page that shows its effect. Repeated is set if the success
-	// is that of an earlier post of the form.
+	// or the Problem is that of an earlier post of the form.
 	Done     string
 	Next     choice
 	Repeated bool
@@ -183,7 +187,7 @@ func (p *actionPage) status() int {
 		return http.StatusOK
 	case isAny(p.Problem, kerr.ThrottlingQuotaExceeded):
 		return http.StatusTooManyRequests
-	case p.Question() != nil, isAny(p.Problem, errFormUsed, errFormExpired, errOtherTopic):
+	case p.Question() != nil, isAny(p.Problem, errFormUsed, errFormExpired, errOtherTopic, errGroupMoved, errNotOriginal):
 		return http.StatusConflict
 	case p.Uncertain(), isAny(p.Problem, backend.ErrUnavailable), kerr.IsRetriable(p.Problem):
 		return http.StatusServiceUnavailable

@@ -3,6 +3,7 @@ package console
 import (
 	"context"
 	"encoding/binary"
+	"errors"
 	"math"
 	"net/url"
 	"strconv"
@@ -25,6 +26,21 @@ type origin struct {
 	Copied bool
 }
 
+// letterTime is the parameter with which a link to an original passes on the timestamp of its dead letter.
+const letterTime = "letter-time"
+
+var errNotOriginal = errors.New("this record is newer than the dead letter, so it is probably not the original; the topic may have been deleted and created again")
+
+// checkOriginal returns an error if a dead letter has led to a record that it cannot be about. A letter names its
+// original only by topic name, partition and offset.
+func checkOriginal(query url.Values, e browse.Entry) error {
+	written, err := strconv.ParseInt(query.Get(letterTime), 10, 64)
+	if err == nil && e.Timestamp > written {
+		return errNotOriginal
+	}
+	return nil
+}
+
 // originOf returns nil unless an entry is a dead letter.
 func originOf(ctx context.Context, e browse.Entry) *origin {
 	topic, prefix := deadletter.Origin(func(name string) []byte { return lastHeader(e, name) })
@@ -37,6 +53,9 @@ func originOf(ctx context.Context, e browse.Entry) *origin {
 	}
 	if offset := headerNumber(lastHeader(e, prefix+"offset")); offset >= 0 && o.Partition >= 0 && viewer.May(ctx, read, viewer.Topic(topic)) {
 		o.original = recordQuery(topic, o.Partition, offset)
+		if e.Timestamp != browse.NoTimestamp {
+			o.original.Set(letterTime, strconv.FormatInt(e.Timestamp, 10))
+		}
 		o.Link = linkWith("message", o.original)
 	}
 	return o

@@ -45,11 +45,12 @@
 //   - An action is one Kafka request through the dispatcher, or one for each leader to empty a topic. Only a
 //     POST from the console's own origin sends it. The console hides the links that a user cannot use, but that
 //     request decides. A throttled user's next action is refused until the throttle time has passed.
-//   - A form works once, and only for the topic ID that it was opened for. A success ends in a redirect. A failure
-//     shows the form again with what was typed, and posting the same form again only repeats that failure. Each
-//     gateway remembers its own last 10,000 forms. A post without a token, as from a script, always counts.
-//   - A reset commits exactly the offsets of its preview, which package reset plans. A skip is refused if the
-//     group has moved since its preview. Saving configs changes only the fields that were edited.
+//   - A form works once, and only while the topic IDs and the group's offsets are those that it was opened for.
+//     A success ends in a redirect. A failure shows the form again with what was typed, and posting the same form
+//     again only repeats that failure. Each gateway remembers its own last 10,000 forms. A post without a token,
+//     as from a script, always counts.
+//   - A reset commits exactly the offsets of its preview, which package reset plans. Saving configs changes only
+//     the fields that were edited.
 //   - A record that is sent again is read as its page reads it, with the same permission and filters, and its
 //     bytes never pass through the browser. An edited record keeps the key and the headers that are not text.
 //   - With a schema registry, a typed key or value is encoded with the subject TOPIC-key or TOPIC-value. It is
@@ -72,8 +73,9 @@
 //
 // # Search
 //
-// A search ignores case, and matches headers as NAME:VALUE or NAME=VALUE. It always looks for its text, but not
-// for a compared number as the start of a longer one. In these forms, it also compares a field of JSON:
+// A search ignores case. NAME:VALUE or NAME=VALUE matches a header with that whole name and that whole value. A
+// search always looks for its text, but not for a compared number as the start of a longer one. In these forms, it
+// also compares a field of JSON:
 //
 //   - user.id=42, user.id == 42, user.id:42, {"id": 42}: The field has that value. A quoted value matches only
 //     strings.

@@ -9,6 +9,8 @@ import (
 	"net/http"
 	"net/url"
 
+	"github.com/twmb/franz-go/pkg/kerr"
+
 	"github.com/iggykafka/gateway/admin/internal/userclient"
 	"github.com/iggykafka/gateway/admin/internal/viewer"
 	"github.com/iggykafka/gateway/core/security"
@@ -41,7 +43,7 @@ func (f form) build(ctx context.Context, r *http.Request) (any, error) {
 		return f.withProblem(ctx, r, p, fmt.Errorf("the form cannot be read: %w", unreadable))
 	case p.Submitted:
 		return f.submit(ctx, r, p)
-	case query.Has(outcomeDone):
+	case isOutcome(f.Path, query):
 		p.Repeated = query.Has(outcomeRepeated)
 		f.report(ctx, query, p)
 	}
@@ -54,6 +56,9 @@ func (f form) build(ctx context.Context, r *http.Request) (any, error) {
 func (f form) withProblem(ctx context.Context, r *http.Request, p *actionPage, problem error) (any, error) {
 	err := f.load(ctx, r, p)
 	p.Problem = problem
+	if isAny(problem, kerr.UnknownMemberID, kerr.NonEmptyGroup) && p.Group.Members == 0 {
+		p.Problem = errMembersStopped
+	}
 	return p, err
 }
 
@@ -80,22 +85,23 @@ func (f form) submit(ctx context.Context, r *http.Request, p *actionPage) (any, 
 		return redirect(got.location + "&" + outcomeRepeated + "=1"), nil
 	case got.problem == nil:
 		return redirect(got.location), nil
+	case errors.Is(got.problem, errUntouched) && isOutcome(f.Path, r.URL.Query()):
+		// The second click of a slow double click has hit the next form. The user still needs the result of the first.
+		return redirect(Root + f.Path + "?" + r.URL.RawQuery), nil
 	case loaded:
 		p.Problem = got.problem
 		return p, loadErr
 	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), pageTimeout) // the wait may have used up the page's time
 	defer cancel()
+	p.Repeated = repeated
 	return f.withProblem(ctx, r, p, got.problem)
 }
 
 // send performs the action of a form that has been loaded.
 func (f form) send(r *http.Request, p *actionPage) result {
-	if p.Form.Has("topic-id") && p.Form.Get("topic-id") != p.TopicID {
-		return result{problem: errOtherTopic}
-	}
-	if p.Problem != nil {
-		return result{problem: p.Problem}
+	if err := cmp.Or(p.Basis.check(p.Form), p.Problem); err != nil {
+		return result{problem: err}
 	}
 	ctx, cancel := context.WithTimeout(asUser(r), userclient.Timeout) // longer than that of a page
 	defer cancel()
@@ -103,10 +109,10 @@ func (f form) send(r *http.Request, p *actionPage) result {
 	if err := f.perform(p, ctx, f.actions.Client); err != nil {
 		return result{problem: err}
 	}
-	return result{location: Root + p.Path + "?" + p.outcome.Encode()}
+	return result{location: outcomeURL(p.Path, p.outcome)}
 }
 
-var errOtherTopic = errors.New("the topic was deleted and created again after this form was opened, so nothing was done; the form is now for the new topic")
+var errMembersStopped = errors.New("nothing was done, because the group's members were still running; they have stopped since")
 
 // asUser returns the request's context. Without a login, its user is anonymous.
 func asUser(r *http.Request) context.Context {

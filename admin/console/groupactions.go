@@ -13,7 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/iggykafka/gateway/coordinator"
+	"github.com/iggykafka/gateway/admin/internal/viewer"
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/internal/groups/reset"
 	"github.com/iggykafka/gateway/internal/util/parse"
@@ -33,6 +33,24 @@ func (ga groupActions) loadGroup(ctx context.Context, r *http.Request, p *action
 	return err
 }
 
+func (ga groupActions) loadDelete(ctx context.Context, r *http.Request, p *actionPage) error {
+	err := ga.loadGroup(ctx, r, p)
+	stored := slices.DeleteFunc(p.Reset.positions, func(row offsetRow) bool { return row.Offset < 0 })
+	p.Reset.Topics = topicsOf(stored)
+	p.Basis.addPositions(p.Group, stored)
+	return err
+}
+
+// topicsOf returns the topics of sorted positions, without those that were deleted.
+func topicsOf(positions []offsetRow) (topics []string) {
+	for _, row := range positions {
+		if row.Topic != "" {
+			topics = append(topics, row.Topic)
+		}
+	}
+	return slices.Compact(topics)
+}
+
 func (p *actionPage) deleteGroup(ctx context.Context, client kmsg.Requestor) error {
 	if err := p.confirm(); err != nil {
 		return err
@@ -48,7 +66,9 @@ func (p *actionPage) deleteGroup(ctx context.Context, client kmsg.Requestor) err
 // exactly these are committed, even if records have arrived since.
 type resetPlan struct {
 	positions []offsetRow
-	Topics    []string // to choose from
+	Topics    []string   // to choose from
+	Denied    int        // how many other topics the user may describe, but not reset
+	Choice    url.Values // the fields of the preview's form, which stay in the URL when the reset is posted
 	Rows      []reset.Step
 	skippedIn backend.Partition // only for a skip
 }
@@ -57,32 +77,34 @@ func (ga groupActions) loadReset(ctx context.Context, r *http.Request, p *action
 	if err := ga.loadGroup(ctx, r, p); err != nil {
 		return err
 	}
-	if !p.Submitted {
-		p.Form = r.URL.Query() // a preview changes nothing
-	}
-	for _, row := range p.Reset.positions {
-		if row.Topic != "" { // not deleted
-			p.Reset.Topics = append(p.Reset.Topics, row.Topic)
-		}
-	}
-	p.Reset.Topics = slices.Compact(p.Reset.Topics)
-	if !p.Submitted && p.Form.Has("to") && p.Group.Members == 0 {
-		p.Reset.Rows, p.Problem = ga.previewReset(ctx, p.Reset.positions, p.Form)
+	p.Reset.Choice = r.URL.Query()
+	allowed := resettable(ctx, p.Reset.positions)
+	p.Reset.Topics = topicsOf(allowed)
+	p.Reset.Denied = len(topicsOf(p.Reset.positions)) - len(p.Reset.Topics)
+	if p.Reset.Choice.Has("to") {
+		p.Reset.Rows, p.Problem = ga.previewReset(ctx, p, allowed)
 	}
 	return nil
 }
 
-func (ga groupActions) previewReset(ctx context.Context, positions []offsetRow, form url.Values) ([]reset.Step, error) {
+// resettable returns the positions in the topics that the user may read, as a commit requires.
+func resettable(ctx context.Context, positions []offsetRow) []offsetRow {
+	return slices.DeleteFunc(slices.Clone(positions), func(row offsetRow) bool { return !viewer.May(ctx, read, viewer.Topic(row.Topic)) })
+}
+
+func (ga groupActions) previewReset(ctx context.Context, p *actionPage, positions []offsetRow) ([]reset.Step, error) {
+	form := p.Reset.Choice
 	target, err := resetTarget(form.Get("to"), strings.TrimSpace(form.Get("value")))
 	if err != nil {
 		return nil, err
 	}
 	chosen, err := choosePartitions(positions, form)
-	if err != nil {
-		return nil, err
-	}
 	if form.Get("to") == "shift" && form.Get("partition") == "" { // a partition without an offset has nothing to shift
 		chosen = slices.DeleteFunc(chosen, func(row offsetRow) bool { return row.Offset < 0 })
+	}
+	p.Basis.addPositions(p.Group, chosen)
+	if err != nil {
+		return nil, err
 	}
 	return ga.planReset(ctx, chosen, target)
 }
@@ -175,6 +197,7 @@ func (ga groupActions) loadSkip(ctx context.Context, r *http.Request, p *actionP
 		return &missing{"The URL does not name an offset in one of the group's partitions."}
 	}
 	p.Reset.skippedIn = chosen[0].Partition
+	p.Basis.addPositions(p.Group, chosen)
 	p.Reset.Rows, p.Problem = ga.planReset(ctx, chosen, reset.Past(offset))
 	return nil
 }
@@ -187,13 +210,9 @@ func (p resetPlan) Skipped() (s struct{ Offset, Others int64 }) {
 	return s
 }
 
-// skipRecord refuses if the group has moved since the preview, which then no longer says what is skipped.
-// It runs only if loadSkip has set no Problem, so the plan has exactly one row.
+// skipRecord runs only if loadSkip has set no Problem, so the plan has exactly one row.
 func (p *actionPage) skipRecord(ctx context.Context, client kmsg.Requestor) error {
 	step := p.Reset.Rows[0]
-	if p.Form.Get("from") != fmt.Sprint(step.Committed) {
-		return errors.New("the group has moved since the preview, so nothing was skipped; check this new preview")
-	}
 	p.Form.Set("offsets", fmt.Sprintln(step.Topic, step.Index, step.New))
 	p.noteRecord(p.Reset.skippedIn, step.New-1)
 	return p.resetOffsets(ctx, client)
@@ -226,7 +245,7 @@ func (p *actionPage) resetOffsets(ctx context.Context, client kmsg.Requestor) er
 		return err
 	}
 	send := commitOffsets
-	if p.Group.Type == coordinator.TypeShare {
+	if p.Group.isShare() {
 		send = alterShareOffsets
 	}
 	var results tally

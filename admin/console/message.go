@@ -13,14 +13,16 @@ import (
 type messagePage struct {
 	Name string
 	// Group is set if the user has come from a group's page.
-	Group     string
-	Row       messageRow
-	Origin    *origin // nil unless the record is a dead letter
-	Formats   []choice
-	Plugins   []string
-	Context   string // link to the list that starts with this record
-	Downloads []choice
-	Actions   []actionLink
+	Group  string
+	Row    messageRow
+	Origin *origin // nil unless the record is a dead letter
+	// NotOriginal is set if the user has come from a dead letter that is about another record.
+	NotOriginal error
+	Formats     []choice
+	Plugins     []string
+	Context     string // link to the list that starts with this record
+	Downloads   []choice
+	Actions     []actionLink
 }
 
 // message shows one record, with higher limits than the list has.
@@ -39,7 +41,7 @@ func (mp messagePages) message(ctx context.Context, r *http.Request) (any, error
 		return nil, err
 	}
 	p := messagePage{
-		Name: q.topic.Name, Group: q.values.Get("group"), Row: newMessageRow(q, e), Origin: originOf(ctx, e),
+		Name: q.topic.Name, Group: q.values.Get("group"), Row: newMessageRow(q, e), Origin: originOf(ctx, e), NotOriginal: checkOriginal(q.values, e),
 		Formats: q.formatChoices("message"), Plugins: mp.plugins, Context: linkWith("messages", q.values),
 	}
 	offer := func(label, part string, exists bool) {

@@ -3,6 +3,8 @@ package console
 import (
 	"context"
 	"fmt"
+	"hash/crc32"
+	"maps"
 	"math/big"
 	"net/http"
 	"net/url"
@@ -10,6 +12,7 @@ import (
 	"strconv"
 
 	"github.com/iggykafka/gateway/admin/internal/viewer"
+	"github.com/iggykafka/gateway/coordinator"
 	"github.com/iggykafka/gateway/core/backend"
 )
 
@@ -29,11 +32,30 @@ const (
 	// outcomeDone marks the URL of an outcome. For an action on partitions, it is their number.
 	outcomeDone      = "done"
 	outcomeRepeated  = "repeated"
+	outcomeChecksum  = "sum"
 	outcomeConfig    = "config"
 	outcomeTopic     = "at-topic"
 	outcomePartition = "at-partition"
 	outcomeOffset    = "at-offset"
 )
+
+// outcomeURL returns the URL that shows the outcome of the action at a path.
+func outcomeURL(path string, outcome url.Values) string {
+	return Root + path + "?" + outcome.Encode() + "&" + outcomeChecksum + "=" + checksum(path, outcome)
+}
+
+// isOutcome reports whether a query comes from outcomeURL, so that a URL that was typed or edited reports no success.
+func isOutcome(path string, query url.Values) bool {
+	return query.Get(outcomeChecksum) == checksum(path, query)
+}
+
+// checksum has no secret key, because another gateway behind the same proxy must be able to show the outcome.
+func checksum(path string, outcome url.Values) string {
+	outcome = maps.Clone(outcome)
+	outcome.Del(outcomeChecksum)
+	outcome.Del(outcomeRepeated)
+	return fmt.Sprint(crc32.ChecksumIEEE([]byte(path + "?" + outcome.Encode())))
+}
 
 // reporter sets p.Done and p.Next from the URL of an outcome.
 type reporter func(ctx context.Context, outcome url.Values, p *actionPage)
@@ -48,7 +70,24 @@ func backTo(view, name string) choice {
 	return choice{Label: "Back to the " + view, Link: link(view, name)}
 }
 
-func reportDeleted(_ context.Context, _ url.Values, p *actionPage) {
+func (ta topicActions) reportDeleted(ctx context.Context, outcome url.Values, p *actionPage) {
+	t, err := ta.store.Topic(ctx, p.Name)
+	// One of several gateways can still know the deleted topic for a moment.
+	p.reportDeleted(err == nil && topicNumber(t.ID) != outcome.Get(outcomeTopic))
+}
+
+func (ga groupActions) reportDeleted(ctx context.Context, _ url.Values, p *actionPage) {
+	all, _ := ga.groups.allGroups(ctx) // a failure must not hide the success
+	p.reportDeleted(slices.ContainsFunc(all, func(l coordinator.Listing) bool { return l.Group == p.Name }))
+}
+
+// reportDeleted describes a deletion. The browser's history can show it long afterwards, when the name is in use again.
+func (p *actionPage) reportDeleted(nameInUse bool) {
+	if nameInUse {
+		p.Done = "This " + p.On + " exists. It was created after the deletion of an earlier one with the same name."
+		p.Next = backTo(p.On, p.Name)
+		return
+	}
 	p.Done = "The " + p.On + " was deleted."
 	p.Next = choice{Label: "Back to the " + p.On + "s", Link: Root + p.On + "s"}
 }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"slices"
 	"strings"
 	"time"
 
@@ -35,6 +36,15 @@ func (ra recordActions) loadProduce(ctx context.Context, r *http.Request, p *act
 		p.Source, err = ra.readSource(ctx, r, source)
 		if err != nil {
 			return err
+		}
+		from, err := ra.store.Topic(ctx, source)
+		if err != nil {
+			return err
+		}
+		p.Basis.addTopic(from)
+		p.Problem = p.Source.NotOriginal
+		if p.Problem != nil {
+			return nil
 		}
 		ra.makeEditable(ctx, p.Source)
 		if !p.Submitted {
@@ -101,7 +111,18 @@ func (p *actionPage) typedRecord() (r record.Record, err error) {
 	return r, nil
 }
 
+var errUntouched = errors.New("the form is empty, so nothing was sent; to send an empty record, name its partition")
+
+// untouched reports whether the form for a new record was posted as it was opened.
+func (p *actionPage) untouched() bool {
+	filled := func(field string) bool { return p.Form.Get(field) != "" }
+	return p.Source == nil && !p.Form.Has("tombstone") && !slices.ContainsFunc([]string{"key", "value", "headers", "partition"}, filled)
+}
+
 func (p *actionPage) produce(ctx context.Context, client kmsg.Requestor) error {
+	if p.untouched() {
+		return errUntouched
+	}
 	r, err := p.typedRecord()
 	if err != nil {
 		return err
@@ -147,6 +168,11 @@ func (ra recordActions) loadResend(ctx context.Context, r *http.Request, p *acti
 		return err
 	}
 	if err := p.findTopic(ctx, ra.store); err != nil {
+		return err
+	}
+	p.Source.Shown, err = ra.show(ctx, p.Source)
+	p.Problem = p.Source.NotOriginal
+	if err != nil || p.Problem != nil {
 		return err
 	}
 	if !p.Submitted {

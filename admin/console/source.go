@@ -25,6 +25,9 @@ type sourceRecord struct {
 	Topic, Link string
 	Origin      *origin // nil unless the record is a dead letter
 	Plugins     []string
+	// NotOriginal is set if the user has come from a dead letter that is about another record.
+	NotOriginal error
+	Shown       messageRow // only for a form that sends the record without changes
 	editable
 }
 
@@ -59,7 +62,26 @@ func (ra recordActions) readSource(ctx context.Context, r *http.Request, topic s
 	case len(e.Headers) < e.HeaderCount:
 		return nil, &missing{"The record has too many headers to be sent again."}
 	}
-	return &sourceRecord{Entry: e, Topic: topic, Link: linkWith("message", values), Origin: originOf(ctx, e), Plugins: ra.records.sensitive.FetchPlugins}, nil
+	return &sourceRecord{
+		Entry: e, Topic: topic, Link: linkWith("message", values), Origin: originOf(ctx, e), Plugins: ra.records.sensitive.FetchPlugins,
+		NotOriginal: checkOriginal(r.URL.Query(), e),
+	}, nil
+}
+
+// show returns a record that readSource has read, decoded and shortened as in the message browser.
+func (ra recordActions) show(ctx context.Context, s *sourceRecord) (messageRow, error) {
+	if err := ra.records.slots.acquire(ctx); err != nil {
+		return messageRow{}, err
+	}
+	defer ra.records.slots.release()
+	q, err := ra.records.messageRequest(ctx, recordQuery(s.Topic, s.Partition, s.Offset))
+	if err != nil {
+		return messageRow{}, err
+	}
+	decode, cancel := ra.records.decoder(ctx, s.Topic)
+	defer cancel()
+	e, err := ra.records.entry(ctx, q, browse.Query{Limits: listLimits, Decode: decode})
+	return newMessageRow(q, e), err
 }
 
 // ResendLink leads to the form that sends the record without changes.

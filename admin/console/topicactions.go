@@ -34,7 +34,7 @@ func (ta topicActions) loadTopic(ctx context.Context, _ *http.Request, p *action
 // findTopic looks up the topic that the URL names.
 func (p *actionPage) findTopic(ctx context.Context, store Store) (err error) {
 	p.Topic, err = store.Topic(ctx, p.Name)
-	p.TopicID = p.Topic.ID.String()
+	p.Basis.addTopic(p.Topic)
 	return err
 }
 
@@ -124,6 +124,7 @@ func (p *actionPage) deleteTopic(ctx context.Context, client kmsg.Requestor) err
 	if err != nil {
 		return err
 	}
+	p.outcome.Set(outcomeTopic, topicNumber(p.Topic.ID))
 	return resultOf(resp.Topics, func(t kmsg.DeleteTopicsResponseTopic) (int16, *string) { return t.ErrorCode, t.ErrorMessage })
 }
 

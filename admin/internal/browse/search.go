@@ -3,6 +3,7 @@ package browse
 import (
 	"bytes"
 	"regexp"
+	"slices"
 	"strings"
 
 	"github.com/iggykafka/gateway/admin/internal/payload"
@@ -22,7 +23,8 @@ const (
 )
 
 // Search selects the records that contain a text, ignoring case. It looks at whole fields, both
-// raw and decoded, and at each header as NAME:VALUE or NAME=VALUE, with and without JSON's escapes.
+// raw and decoded, and at the names and values of headers, with and without JSON's escapes.
+// NAME:VALUE or NAME=VALUE also selects the records with exactly that header, and NAME: those with any value.
 // A text of the form PATH=VALUE also selects the keys and values whose JSON has that field. If that
 // value is a number, the text does not match the start of a longer number. The zero value selects everything.
 type Search struct {
@@ -60,8 +62,6 @@ type contents struct {
 	comparison *comparison // nil unless the text is one
 	// endsInNumber is set if the needle is a comparison that ends in a number.
 	endsInNumber bool
-	// separators has those headerSeparators with which the needle can match.
-	separators []string
 	// undecoded is the first reason why a field that was searched could not be decoded.
 	undecoded error
 }
@@ -69,11 +69,6 @@ type contents struct {
 func newContents(q *Query, spent *budget) *contents {
 	c := &contents{query: q, spent: spent, needle: bytes.ToLower([]byte(q.Search.Text)), comparison: parseComparison(q.Search.Text)}
 	c.endsInNumber = c.comparison != nil && decimal.MatchString(c.comparison.value) && strings.HasSuffix(q.Search.Text, c.comparison.value)
-	for i, separator := range headerSeparators {
-		if i == 0 || strings.Contains(q.Search.Text, separator) {
-			c.separators = append(c.separators, separator)
-		}
-	}
 	return c
 }
 
@@ -162,10 +157,13 @@ func timeNotes(times []schemas.Time, limit int) payload.Notes {
 // maxEscaping is how deeply JSON may be nested in JSON strings for a search to see through it.
 const maxEscaping = 3
 
-// in reports whether text contains the needle, as it is or after up to maxEscaping rounds of removing JSON's
-// escapes.
-func (c *contents) in(text []byte) bool {
-	for level := 0; !c.contains(bytes.ToLower(text)); level++ {
+// in reports whether text contains the needle.
+func (c *contents) in(text []byte) bool { return matchesUnescaped(text, c.contains) }
+
+// matchesUnescaped reports whether text matches in lower case, as it is or after up to maxEscaping rounds of removing
+// JSON's escapes.
+func matchesUnescaped(text []byte, matches func([]byte) bool) bool {
+	for level := 0; !matches(bytes.ToLower(text)); level++ {
 		plain := payload.UnescapeJSON(text)
 		if level == maxEscaping || len(plain) == len(text) {
 			return false
@@ -210,14 +208,21 @@ func (c *contents) inField(scope Scope, f *wholeField, r *record.Record) bool {
 }
 
 func (c *contents) inHeaders(r *record.Record) bool {
-	var text []byte
 	for h := r.Headers; c.query.Search.covers(InHeaders) && h.Next(); {
-		for _, separator := range c.separators {
-			text = append(append(append(text[:0], h.Name...), separator...), h.Value...)
-			if c.in(text) {
-				return true
-			}
+		if c.in(h.Name) || c.in(h.Value) || c.isHeader(h.Name, h.Value) {
+			return true
 		}
 	}
 	return false
+}
+
+// isHeader reports whether the needle is a header's name and a separator, followed by the whole value or by nothing.
+func (c *contents) isHeader(name, value []byte) bool {
+	afterName, named := bytes.CutPrefix(c.needle, bytes.ToLower(name))
+	return named && slices.ContainsFunc(headerSeparators, func(separator string) bool {
+		wanted, separated := strings.CutPrefix(string(afterName), separator)
+		unquoted, _ := unquote(wanted)
+		equal := func(text []byte) bool { return string(text) == wanted || string(text) == unquoted }
+		return separated && (wanted == "" || matchesUnescaped(value, equal))
+	})
 }

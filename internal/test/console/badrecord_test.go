@@ -89,11 +89,10 @@ func TestSkippingARecord(t *testing.T) {
 	later := g.page(t, linkTo(t, g.page(t, linkTo(t, record, "Messages")), "2"))
 	require.Contains(t, words(g.page(t, linkTo(t, later, "Skip this record"))), "This also skips 1 earlier offset")
 
-	g.submit(t, skip, "from=0", http.StatusBadRequest, "has moved since the preview")
-	g.submit(t, skip, "from=1&offsets=jobs+0+3", http.StatusOK, "continue at offset 2 of partition 1")
-	g.submit(t, skip, "from=2", http.StatusBadRequest, "already past offset 1")
-	g.submit(t, "skip-record?name=billing&topic=jobs&offset=1", "from=1", http.StatusNotFound, "does not name an offset")
-	g.submit(t, "skip-record?name=billing&topic=jobs&partition=0&offset=3", "from=1", http.StatusBadRequest, "no record at offset 3")
+	g.submit(t, skip, "offsets=jobs+0+3", http.StatusOK, "continue at offset 2 of partition 1")
+	g.submit(t, skip, "", http.StatusBadRequest, "already past offset 1")
+	g.submit(t, "skip-record?name=billing&topic=jobs&offset=1", "", http.StatusNotFound, "does not name an offset")
+	g.submit(t, "skip-record?name=billing&topic=jobs&partition=0&offset=3", "", http.StatusBadRequest, "no record at offset 3")
 	require.Contains(t, g.state(t), "billing:jobs/0=1 billing:jobs/1=2 billing:jobs/2=1")
 }
 
@@ -105,7 +104,7 @@ func TestSkippingWaitsForTheMembers(t *testing.T) {
 	page := g.page(t, aSkip)
 	require.Regexp(t, "orders 0 3 4 5 The group has 1 member. Stop it first", words(page))
 	require.NotContains(t, page, "Skip the record")
-	g.submit(t, aSkip, "from=3", http.StatusBadRequest, "The group has members")
+	g.submit(t, aSkip, "", http.StatusBadRequest, "The group has members")
 	require.Equal(t, seeded, g.state(t))
 }
 
@@ -161,9 +160,9 @@ func TestChangesToOffsetsAreAudited(t *testing.T) {
 	logs.TakeAll()
 
 	g.commit(t, "billing", "orders", 3) // a consumer's commit is no administrative change
-	g.submit(t, aSkip, "from=3", http.StatusOK, "was skipped")
+	g.submit(t, aSkip, "", http.StatusOK, "was skipped")
 	g.submit(t, "reset-offsets?name=billing", "offsets=orders+0+1%0Agone+0+2", http.StatusServiceUnavailable, "only 1 of 2")
-	g.submit(t, strings.Replace(aSkip, "billing", "workers", 1), "from=3", http.StatusOK, "was skipped")
+	g.submit(t, strings.Replace(aSkip, "billing", "workers", 1), "", http.StatusOK, "was skipped")
 	g.submit(t, "delete-group?name=workers", "confirm=workers", http.StatusOK, "was deleted")
 	_, err = g.admin.DeleteOffsets(t.Context(), "billing", kadm.TopicsSet{"orders": {0: {}}})
 	require.NoError(t, err)

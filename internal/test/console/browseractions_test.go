@@ -40,7 +40,7 @@ func TestEachActionInABrowser(t *testing.T) {
 	g.seed(t)
 	g.allow(t, "alice", kadm.NewACLs().Topics("orders", "new"), kadm.OpRead, kadm.OpWrite, kadm.OpCreate, kadm.OpAlter, kadm.OpAlterConfigs, kadm.OpDelete)
 	g.allow(t, "alice", kadm.NewACLs().Groups("billing"), kadm.OpRead, kadm.OpDelete)
-	g.allow(t, "bob", kadm.NewACLs().Topics("orders"), kadm.OpDescribe, kadm.OpDescribeConfigs)
+	g.allow(t, "bob", kadm.NewACLs().Topics("orders"), kadm.OpRead, kadm.OpDescribeConfigs)
 	g.allow(t, "bob", kadm.NewACLs().Groups("billing"), kadm.OpDescribe)
 	alice, bob := g.browserOf(t, "alice"), g.browserOf(t, "bob")
 	const topic, group = "topic?name=orders", "group?name=billing"

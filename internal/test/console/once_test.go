@@ -17,10 +17,10 @@ import (
 	"github.com/iggykafka/gateway/plugin"
 )
 
-// opened loads a form, and returns its token and topic ID as the start of a query string.
+// opened loads a form, and returns its token and basis as the start of a query string.
 func (g running) opened(t *testing.T, path string) string {
 	page, hidden := g.page(t, path), url.Values{}
-	for _, name := range []string{"token", "topic-id"} {
+	for _, name := range []string{"token", "basis"} {
 		hidden[name] = matches(`name="`+name+`" value="([^"]*)"`, page)
 	}
 	require.Len(t, hidden["token"], 1)
@@ -47,7 +47,7 @@ func TestEachFormWorksOnce(t *testing.T) {
 		{"empty-topic?name=orders", "confirm=orders", "was emptied", "starts=5"},
 		{"delete-topic?name=orders", "confirm=orders", "was deleted", "^starts=-1$"},
 		{"reset-offsets?name=billing&to=earliest", "offsets=orders+0+0", "were reset", "orders/0=0"},
-		{aSkip, "from=3", "was skipped", "orders/0=4"},
+		{aSkip, "", "was skipped", "orders/0=4"},
 		{"delete-group?name=billing", "confirm=billing", "was deleted", "end=5starts"},
 	} {
 		t.Run(c.path, func(t *testing.T) {
@@ -185,11 +185,15 @@ func TestSearchTakesWhatUsersPaste(t *testing.T) {
 	g := run(t)
 	g.create(t, "orders", 1,
 		&kgo.Record{Key: []byte("k-1"), Value: []byte(`{"id": 1234}`), Headers: []kgo.RecordHeader{{Key: "trace-id", Value: []byte("tr-1")}}},
-		kgo.StringRecord(`{"id": 12345}`), kgo.StringRecord(`{"id": 1234.5}`))
-	for _, search := range []string{"trace-id: tr-1", "trace-id=tr-1", "trace-id:tr-1", "k-1 ", `"id": 1234`} {
+		&kgo.Record{Value: []byte(`{"id": 12345}`), Headers: []kgo.RecordHeader{{Key: "trace-id", Value: []byte("tr-1a")}, {Key: "old-trace-id", Value: []byte("tr-1")}}},
+		kgo.StringRecord(`{"id": 1234.5}`))
+	for _, search := range []string{"trace-id: tr-1", "trace-id=tr-1", "trace-id:tr-1", `Trace-ID == "TR-1"`, "k-1 ", `"id": 1234`} {
 		require.Equal(t, []string{"0"}, matches(listedOffset, g.page(t, "messages?name=orders&search="+url.QueryEscape(search))), search)
 	}
 	require.Len(t, matches(listedOffset, g.page(t, "messages?name=orders&search=1234")), 3)
+	for _, search := range []string{"tr-1", "trace-", "trace-id:"} {
+		require.Len(t, matches(listedOffset, g.page(t, "messages?name=orders&search="+search)), 2, search)
+	}
 }
 
 func TestAGroupThatHasNotCommittedIsShown(t *testing.T) {
@@ -221,7 +225,7 @@ func TestGoingBackAfterASkipReportsNoFailure(t *testing.T) {
 	t.Parallel()
 	g := run(t, acting())
 	g.seed(t)
-	g.submit(t, aSkip, "from=3", http.StatusOK, "was skipped")
+	g.submit(t, aSkip, "", http.StatusOK, "was skipped")
 	_, _, page := g.exchange(t, http.MethodGet, "/console/"+aSkip, "")
 	require.Contains(t, words(page), "That is not possible. orders/0: the group is already past offset 3")
 }

@@ -116,7 +116,7 @@ func TestEachFormNeedsItsPermissions(t *testing.T) {
 		{"produce?name=orders", "value=v", []permission{onOrders(kadm.OpWrite)}},
 		{aCopy, "value=v", []permission{onOrders(kadm.OpRead), writeCopies}},
 		{"send-again?" + aRecord, "topic=copies", []permission{onOrders(kadm.OpRead), writeCopies}},
-		{aSkip, "from=3", commit},
+		{aSkip, "", commit},
 		{"reset-offsets?name=billing", "offsets=orders+0+1", commit},
 		{"edit-configs?name=orders", "set.retention.ms=1h", []permission{onOrders(kadm.OpAlterConfigs)}},
 		{"add-partitions?name=orders", "partitions=2", []permission{onOrders(kadm.OpAlter)}},

@@ -118,7 +118,7 @@ func TestADeadLetterOffersItsOriginalTopic(t *testing.T) {
 		letter(copied, "__dlq.errors.", "not a topic", "5", "0"))
 	page := func(offset int) string { return g.page(t, fmt.Sprint("message?name=dead&partition=0&offset=", offset)) }
 	for offset := range 4 {
-		require.Equal(t, "message?name=orders&offset=0&partition=5", linkTo(t, page(offset), "the original record"))
+		require.Regexp(t, `^message\?letter-time=\d+&name=orders&offset=0&partition=5$`, linkTo(t, page(offset), "the original record"))
 	}
 	for offset := range 3 {
 		send := linkTo(t, page(offset), "Send to orders")
@@ -153,7 +153,7 @@ func TestTypedJSONIsEncoded(t *testing.T) {
 	g.submit(t, orders, `key=k&value={"amount":2}`, http.StatusOK, "encoded with the latest schema of orders-value")
 	require.Equal(t, map[string]any{"key": "k", "value": "\x00\x00\x00\x00\x01\x04", "headers": []any{}}, g.contents(t, "orders", 0, 0))
 	g.submit(t, orders, `value={"amount":"two"}`, http.StatusBadRequest, "value: it does not match the subject orders-value: Avro, schema 1: amount")
-	g.submit(t, orders, "value=", http.StatusBadRequest, "does not match")
+	g.submit(t, orders, "key=k&value=", http.StatusBadRequest, "does not match")
 	g.submit(t, orders, "key=k&tombstone=on", http.StatusOK, "at offset 1")
 	g.submit(t, orders, "value=text&plain=on", http.StatusOK, "at offset 2")
 	require.Equal(t, "text", g.contents(t, "orders", 0, 2)["value"])
