@@ -52,6 +52,11 @@ type ShareOffset struct {
 	StartOffset int64 // -1 if unknown
 	Lag         int64 // number of records still to be processed, or -1 if unknown
 	Kept        int64 // number of those that have failed, and wait for a later delivery or for their dead letter
+	Stopped     bool  // so many records are kept that the partition delivers no new ones
+	OpenLetters int64 // number of dead letters that nobody has retried or dropped, or -1 if unknown
+	// FirstWaiting is the offset of the first record that is not finished, running or kept. It equals End, the log end
+	// offset, if no record waits. Both are -1 if unknown.
+	FirstWaiting, End int64
 }
 
 // ShareHeartbeatRequest holds the parameters of a ShareGroupHeartbeat request. Except in a

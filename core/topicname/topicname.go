@@ -6,6 +6,8 @@
 package topicname
 
 import (
+	"crypto/sha256"
+	"encoding/hex"
 	"errors"
 	"fmt"
 	"strings"
@@ -43,6 +45,18 @@ func Key(name string) string { return strings.ReplaceAll(name, ".", "_") }
 
 // CanCollide reports whether the name has a dot or an underscore, so that another name can have the same [Key].
 func CanCollide(name string) bool { return strings.ContainsAny(name, "._") }
+
+// DeadLetters returns the name of a topic's default dead-letter topic, which serves the share groups that name none.
+// It has both a prefix and a suffix, so that a subscription to a pattern such as jobs.* or .*\.events does not match it.
+// If the name would be too long, a hash replaces the end of the topic's name.
+func DeadLetters(topic string) string {
+	const prefix, suffix, hashBytes = "dlq.auto.", ".letters", 8
+	if room := MaxLength - len(prefix) - len(suffix); len(topic) > room {
+		hash := sha256.Sum256([]byte(topic))
+		topic = topic[:room-2*hashBytes] + hex.EncodeToString(hash[:hashBytes])
+	}
+	return prefix + topic + suffix
+}
 
 // The names of Kafka's internal topics.
 const (

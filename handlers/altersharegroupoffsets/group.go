@@ -20,7 +20,7 @@ type group struct {
 }
 
 // reset sets start offsets, and first creates the group if it is missing.
-func (g *group) reset(ctx context.Context, topic backend.Topic, starts map[int32]int64) error {
+func (g *group) reset(ctx context.Context, topic backend.Topic, starts map[int32]int64, windows map[int32][]byte) error {
 	if g.missing {
 		g.createErr = g.offsets.Create(ctx, g.id)
 		if g.createErr != nil {
@@ -28,7 +28,7 @@ func (g *group) reset(ctx context.Context, topic backend.Topic, starts map[int32
 		}
 		g.missing, g.unused = false, true
 	}
-	err := g.offsets.Service.Reset(ctx, g.id, topic, starts)
+	err := g.offsets.Service.Import(ctx, g.id, topic, starts, windows)
 	if err == nil {
 		g.unused = false
 	}

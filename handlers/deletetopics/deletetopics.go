@@ -3,7 +3,7 @@
 // Version 5 (KIP-599) adds error messages. Version 6 (KIP-516) adds deletion by ID: each entry
 // then has a name or an ID, and the response has both. A topic that is named twice, or by both
 // name and ID, gets one error and is not deleted. Deletion removes the records, configs,
-// committed offsets and producer state.
+// committed offsets and producer state, and the topic's default dead-letter topic.
 package deletetopics
 
 import (
@@ -21,6 +21,7 @@ import (
 	"github.com/iggykafka/gateway/core/lists"
 	"github.com/iggykafka/gateway/core/settings"
 	"github.com/iggykafka/gateway/core/topicadmin"
+	"github.com/iggykafka/gateway/core/topicname"
 )
 
 // New returns the handler.
@@ -110,7 +111,22 @@ func (d deleter) delete(ctx context.Context, call handler.Call, req *kmsg.Delete
 			it.failure = faultOf(d.topics.DeleteTopic(ctx, it.id), false) // false is byID, as above
 		}
 	}
+	// Only now, because the request may name these topics too.
+	for _, it := range items {
+		if it.failure.OK() {
+			d.deleteDeadLetters(ctx, it.topic())
+		}
+	}
 	return buildResponse(items), nil
+}
+
+// deleteDeadLetters deletes the default dead-letter topic of a deleted topic, unless it is a mirror, which follows its
+// own source. A failure leaves an ordinary topic, and is no reason to report that the deletion of the other has failed.
+func (d deleter) deleteDeadLetters(ctx context.Context, deleted string) {
+	letters, err := d.topics.Topic(ctx, topicname.DeadLetters(deleted))
+	if err == nil && letters.Config.MirrorSource == "" {
+		_ = d.topics.DeleteTopic(ctx, letters.ID)
+	}
 }
 
 // itemsOf returns the entries of a request, from either the layout with names or the one with

@@ -28,13 +28,13 @@ func TestAnOutageDropsNoJob(t *testing.T) {
 			}
 			require.Empty(t, f.fetch(time.Second).Acquired)
 			f.restart()
-			require.Equal(t, Position{Lag: 1, Kept: 1}, f.Positions(t.Context(), member.Group, f.jobs)[0])
+			require.Equal(t, Position{Lag: 1, Kept: 1, FirstWaiting: 1, End: 1, retryRoom: 1000}, f.Positions(t.Context(), member.Group, f.jobs)[0])
 			f.acquires("[{{0 0} 7}]")
 		})
 	}
 }
 
-func TestANewGroupStartsAtTheBeginningUnlessAnotherHasMadeProgress(t *testing.T) {
+func TestANewGroupStartsAfterTheLastFinishedRecord(t *testing.T) {
 	commit := func(offset int64) func(*fixture) {
 		return func(f *fixture) {
 			commits := []backend.Commit{{Partition: f.jobs, CommittedOffset: backend.CommittedOffset{Offset: offset}}}
@@ -46,24 +46,43 @@ func TestANewGroupStartsAtTheBeginningUnlessAnotherHasMadeProgress(t *testing.T)
 		prepare func(*fixture)
 		start   int64
 	}{
-		"no progress":        {"", commit(0), 0},
-		"a commit":           {"", commit(1), 2},
-		"a chosen beginning": {"earliest", commit(1), 0},
-		"a chosen end":       {"latest", commit(0), 2},
+		"no progress":             {"", commit(0), 0},
+		"a commit":                {"", commit(1), 1},
+		"the shown default":       {"unread", commit(1), 1},
+		"a commit beyond the end": {"", commit(9), 2},
+		"a chosen beginning":      {"earliest", commit(1), 0},
+		"a chosen end":            {"latest", commit(0), 2},
 		"an accepted record": {"", func(f *fixture) {
 			f.acquires("[{{0 1} 1}]")
 			require.NoError(f.t, f.ack(1, 1, window.Accept))
 		}, 2},
+		"a group that has moved back": {"", func(f *fixture) {
+			f.acquires("[{{0 1} 1}]")
+			require.NoError(f.t, f.ack(0, 1, window.Accept))
+			require.NoError(f.t, f.Reset(f.t.Context(), member.Group, f.topic("jobs"), map[int32]int64{0: 1}))
+		}, 1},
+		"a deleted group": {"", func(f *fixture) {
+			require.Zero(f.t, f.startOf("other"))
+			f.acquires("[{{0 1} 1}]")
+			require.NoError(f.t, f.ack(0, 1, window.Accept))
+			_, err := f.Delete(f.t.Context(), member.Group)
+			require.NoError(f.t, err)
+		}, 0},
 	} {
 		t.Run(name, func(t *testing.T) {
 			f := newFixture(t, groupconfig.Values{"share.auto.offset.reset": c.reset})
 			f.produce("a", "b")
 			c.prepare(f)
-			_, err := f.Fetch(t.Context(), handler.Call{}, FetchRequest{Member: Member{"new", "m"}, Partitions: []backend.Partition{f.jobs}})
-			require.NoError(t, err)
-			require.Equal(t, c.start, f.Positions(t.Context(), "new", f.jobs)[0].Start)
+			require.Equal(t, c.start, f.startOf("new"))
 		})
 	}
+}
+
+// startOf lets a group begin to read, and returns its start offset.
+func (f *fixture) startOf(group string) int64 {
+	_, err := f.Fetch(f.t.Context(), handler.Call{}, FetchRequest{Member: Member{group, "m"}, Partitions: []backend.Partition{f.jobs}})
+	require.NoError(f.t, err)
+	return f.Positions(f.t.Context(), group, f.jobs)[0].Start
 }
 
 func TestDeletedJobsCountAsDropped(t *testing.T) {

@@ -90,15 +90,16 @@ func TestJobThatCrashesItsWorkersReachesTheLimit(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newFixture(t, nil)
 		f.produce("a")
-		for delivery := 1; delivery <= 5; delivery++ {
+		for delivery := 1; delivery <= 10; delivery++ {
 			w := f.connect(t.Context(), fmt.Sprint(delivery))
 			if delivery > 3 {
 				require.Equal(t, "[]", <-w.poll(0), "it waits for the workers that may still be closing")
 			}
-			require.Equal(t, fmt.Sprintf("[{{0 0} %d}]", delivery), <-w.poll(time.Minute))
+			require.Equal(t, fmt.Sprintf("[{{0 0} %d}]", delivery), <-w.poll(time.Hour))
 			w.disconnect()
 			synctest.Wait()
 		}
+		f.lists("0 dead-letter failed 10")
 		require.Zero(t, f.Positions(t.Context(), member.Group, f.jobs)[0].Lag)
 	})
 }

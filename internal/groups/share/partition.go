@@ -1,6 +1,7 @@
 package share
 
 import (
+	"context"
 	"encoding/binary"
 	"fmt"
 	"math"
@@ -61,21 +62,28 @@ type partition struct {
 	sizes   sizeEstimate
 	rebuilt *bool // nil until Service.rebuildsBatches knows
 
+	// lettering is a semaphore with one permit. It is held while dead letters are written, and while an operator retries
+	// or drops records, so that no record gets a letter after that.
+	lettering chan struct{}
 	// lettersFailing is since when its dead letters cannot be written. deadLetters.work owns it.
 	lettersFailing time.Time
 
 	waiters waitQueue
+	// readers is set when the registry adds the partition.
+	readers *shareReaders
 
 	mu     sync.Mutex
 	window *window.Window
 	// leaderEpoch is the epoch of the log that the window's offsets refer to.
 	leaderEpoch int32
+	// progress is the window's Progress that readers knows.
+	progress int64
 }
 
 func newPartition(k key, topicSize, leaderEpoch int32, w *window.Window) *partition {
 	return &partition{
 		key: k, topicSize: topicSize, leaderEpoch: leaderEpoch, window: w,
-		reading: make(chan struct{}, 1),
+		reading: make(chan struct{}, 1), lettering: make(chan struct{}, 1),
 	}
 }
 
@@ -94,8 +102,27 @@ func (p *partition) change(transition func(*window.Window) bool) (changed bool) 
 	changed = !p.closed.Load() && transition(p.window)
 	if changed {
 		p.waiters.notify()
+		p.reportProgress()
 	}
 	return changed
+}
+
+// reportProgress keeps p.readers up to date. The caller holds p.mu.
+func (p *partition) reportProgress() {
+	if progress := p.window.Progress(); progress != p.progress && p.readers != nil {
+		p.progress = progress
+		p.readers.move(p, progress)
+	}
+}
+
+// lockLetters takes the permit of p.lettering.
+func (p *partition) lockLetters(ctx context.Context) (unlock func(), _ error) {
+	select {
+	case p.lettering <- struct{}{}:
+		return func() { <-p.lettering }, nil
+	case <-ctx.Done():
+		return nil, ctx.Err()
+	}
 }
 
 func (p *partition) close() {

@@ -14,12 +14,12 @@ import (
 type registry struct {
 	mu     sync.RWMutex
 	groups map[string]map[uuid.UUID]map[int32]*partition
-	// readers has the same share partitions by partition and group.
-	readers map[backend.Partition]map[string]*partition
+	// readers has the progress of the same share partitions, by partition.
+	readers map[backend.Partition]*shareReaders
 }
 
 func newRegistry() *registry {
-	return &registry{groups: map[string]map[uuid.UUID]map[int32]*partition{}, readers: map[backend.Partition]map[string]*partition{}}
+	return &registry{groups: map[string]map[uuid.UUID]map[int32]*partition{}, readers: map[backend.Partition]*shareReaders{}}
 }
 
 func (r *registry) get(k key) *partition {
@@ -42,9 +42,10 @@ func (r *registry) add(p *partition) *partition {
 	if topics[p.Topic][p.Index] == nil {
 		topics[p.Topic][p.Index] = p
 		if r.readers[p.Partition] == nil {
-			r.readers[p.Partition] = map[string]*partition{}
+			r.readers[p.Partition] = &shareReaders{progress: map[*partition]int64{}}
 		}
-		r.readers[p.Partition][p.group] = p
+		p.readers, p.progress = r.readers[p.Partition], p.window.Progress() // no other goroutine has p yet
+		p.readers.add(p, p.progress)
 	}
 	return topics[p.Topic][p.Index]
 }
@@ -62,6 +63,10 @@ func (r *registry) topicSize(group string, topic uuid.UUID, initial int32) int32
 func (r *registry) remove(k key) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+	p := r.groups[k.group][k.Topic][k.Index]
+	if p == nil {
+		return
+	}
 	delete(r.groups[k.group][k.Topic], k.Index)
 	if len(r.groups[k.group][k.Topic]) == 0 {
 		delete(r.groups[k.group], k.Topic)
@@ -69,8 +74,8 @@ func (r *registry) remove(k key) {
 	if len(r.groups[k.group]) == 0 {
 		delete(r.groups, k.group)
 	}
-	delete(r.readers[k.Partition], k.group)
-	if len(r.readers[k.Partition]) == 0 {
+	empty := p.readers.remove(p)
+	if empty {
 		delete(r.readers, k.Partition)
 	}
 }
@@ -90,10 +95,14 @@ func (r *registry) ofGroup(group string) (all []*partition) {
 	return all
 }
 
-func (r *registry) ofPartition(id backend.Partition) []*partition {
+// furthest returns the share group that has come furthest in a partition.
+func (r *registry) furthest(id backend.Partition) reader {
 	r.mu.RLock()
 	defer r.mu.RUnlock()
-	return slices.Collect(maps.Values(r.readers[id]))
+	if r.readers[id] == nil {
+		return reader{}
+	}
+	return r.readers[id].furthest()
 }
 
 func (r *registry) all() (all []*partition) {

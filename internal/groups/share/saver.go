@@ -16,6 +16,7 @@ import (
 	"golang.org/x/time/rate"
 
 	"github.com/iggykafka/gateway/core/backend"
+	"github.com/iggykafka/gateway/internal/health/fullness"
 	"github.com/iggykafka/gateway/internal/storage/format"
 	"github.com/iggykafka/gateway/internal/util/backoff"
 )
@@ -121,6 +122,11 @@ func storedSize(k key, value int) int { return 64 + len(k.group) + value }
 
 // fits reports whether the stored state may grow by some bytes.
 func (s *saver) fits(bytes int) bool { return s.total.Load()+int64(bytes) <= s.limit }
+
+// Fullness implements fullness.Reporter.
+func (s *saver) Fullness() fullness.Ratios {
+	return fullness.Ratios{fullness.ShareGroups: fullness.Of(s.total.Load(), s.limit)}
+}
 
 // save returns the commit that will store the present state of some keys.
 func (s *saver) save(keys ...key) *Commit {

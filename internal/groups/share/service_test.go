@@ -224,7 +224,7 @@ func TestDeletionFailsUntilItIsStored(t *testing.T) {
 }
 
 func TestOneConnectionCannotTakeAllSessions(t *testing.T) {
-	sessions := newSessions(func(Member) {}, func(Member) {})
+	sessions := newFixture(t, nil).Sessions
 	for i := range 100 {
 		_, err := sessions.Open(t.Context(), context.Background(), Member{"g", fmt.Sprint(i)}, nil)
 		require.NoError(t, err)
@@ -291,13 +291,13 @@ func TestAKeptRecordBlocksNoOthersAtTheStateLimit(t *testing.T) {
 }
 
 func TestDeadLetters(t *testing.T) {
-	const headers = " topic=jobs partition=0 offset=%d group=g delivery.count=1 message=Offset rejected by client."
+	const headers = " topic=jobs partition=0 offset=%d group=g delivery.count=1 message=Offset rejected by client. timestamp=5"
 	large := []byte(strings.Repeat("b", 1000))
 	trace := kmsg.Header{Key: "trace", Value: []byte("1")}
 	originals := recordtest.New(
-		recordtest.Record{Value: []byte("a"), Headers: []kmsg.Header{trace, {Key: "__dlq.errors.topic", Value: []byte("earlier")}, trace}},
-		recordtest.Record{Value: large, Headers: []kmsg.Header{trace}},
-		recordtest.Record{Value: []byte("c"), Headers: []kmsg.Header{{Key: "large", Value: large}}},
+		recordtest.Record{Timestamp: 5, Value: []byte("a"), Headers: []kmsg.Header{trace, {Key: "__dlq.errors.topic", Value: []byte("earlier")}, trace}},
+		recordtest.Record{Timestamp: 5, Value: large, Headers: []kmsg.Header{trace}},
+		recordtest.Record{Timestamp: 5, Value: []byte("c"), Headers: []kmsg.Header{{Key: "large", Value: large}}},
 	)
 	written := []string{"a trace=1 trace=1" + fmt.Sprintf(headers, 0), fmt.Sprintf(headers, 1), "c" + fmt.Sprintf(headers, 2)}
 	for name, test := range map[string]struct {

@@ -13,6 +13,7 @@ const (
 	GroupMemory      Limit = "group_memory"
 	Groups           Limit = "groups"
 	CommittedOffsets Limit = "committed_offsets"
+	ShareGroups      Limit = "share_groups"
 	RegistryVersions Limit = "registry_versions"
 	RegistryBytes    Limit = "registry_bytes"
 )

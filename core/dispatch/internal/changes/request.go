@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/iggykafka/gateway/core/security"
+	"github.com/iggykafka/gateway/internal/groups/failedjobs"
 )
 
 const (
@@ -154,6 +155,10 @@ func (l *List) addChanges(req kmsg.Request) bool {
 		}
 	case *kmsg.AlterShareGroupOffsetsRequest:
 		for _, t := range req.Topics {
+			if change, _ := failedjobs.ChangeTag.In(&t.UnknownTags); change != nil {
+				l.add(t.Topic, "GROUP", req.GroupID, fmt.Sprintf("topic %s: %.100s", t.Topic, change))
+				continue
+			}
 			l.add(t.Topic, "GROUP", req.GroupID, describeEach(t.Partitions, func(p kmsg.AlterShareGroupOffsetsRequestTopicPartition) string {
 				return fmt.Sprintf("topic %s partition %d to offset %d", t.Topic, p.Partition, p.StartOffset)
 			})...)

@@ -1,0 +1,204 @@
+package share
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/iggykafka/gateway/core/backend"
+	"github.com/iggykafka/gateway/internal/groups/failedjobs"
+	"github.com/iggykafka/gateway/internal/groups/share/window"
+)
+
+// This file retries and drops failed jobs.
+//
+// A retry first reopens the job in its share partition, and closes its letter only once that is stored. A crash between
+// the two leaves a job that runs and is still listed. The other order could lose the job.
+
+// The errors of ChangeJobs.
+var (
+	ErrUnknownAction = errors.New("the action must be retry or drop")
+	ErrMirroredJobs  = errors.New("the topic is a mirror; retry or drop its jobs on the source, or promote it first")
+	ErrNotBegun      = errors.New("the group has no start offset in the job's partition; start a worker first")
+	ErrTooScattered  = errors.New("too many single dead letters are closed between open ones; retry or drop the oldest ones first, or all")
+)
+
+var errOlderLeader = fmt.Errorf("%w: the partition's leader runs an older release", backend.ErrUnavailable)
+
+// ChangeJobs takes one step of a change. Among several active gateways, only the controller may call it.
+func (s *Service) ChangeJobs(ctx context.Context, group string, topic backend.Topic, c failedjobs.Change) (failedjobs.Step, error) {
+	j := jobs{s, queue{group, topic.Name}, topic}
+	switch {
+	case c.Action != failedjobs.Retry && c.Action != failedjobs.Drop:
+		return failedjobs.Step{}, ErrUnknownAction
+	case topic.Config.MirrorSource != "":
+		return failedjobs.Step{}, ErrMirroredJobs
+	case c.Job != nil:
+		return j.changeOne(ctx, c.Action, *c.Job)
+	case !c.Cursor.KeptDone:
+		return j.changeAllKept(ctx, c.Action)
+	}
+	return j.changeLetters(ctx, c.Action, c.Cursor)
+}
+
+func (j jobs) changeKept(ctx context.Context, action failedjobs.Action, id backend.Partition, offsets window.Range) (int64, error) {
+	r := settleRequest{Group: j.group, Partition: id, Kept: offsets, Drop: action == failedjobs.Drop}
+	return j.service.directory.settle(ctx, r)
+}
+
+// changeAllKept is the first step for all jobs. Only afterwards does it fix the range of letters, or a job that gets its
+// letter meanwhile would be missed.
+func (j jobs) changeAllKept(ctx context.Context, action failedjobs.Action) (step failedjobs.Step, _ error) {
+	ids, err := j.partitionsWithKept(ctx, 0)
+	if err != nil {
+		return step, err
+	}
+	for _, id := range ids {
+		n, err := j.changeKept(ctx, action, id, allOffsets)
+		if err != nil {
+			return step, err
+		}
+		step.Kept += n
+	}
+	ranges, err := j.letterRanges(ctx)
+	step.Next = cursorAt(ranges)
+	return step, err
+}
+
+// changeLetters handles the page of letters at a cursor, or as much of it as the share partitions have room for.
+func (j jobs) changeLetters(ctx context.Context, action failedjobs.Action, c failedjobs.Cursor) (step failedjobs.Step, _ error) {
+	err := j.service.openLetters.with(ctx, j.queue, func(indexes letterIndexes) error {
+		page, next, err := j.readPage(ctx, indexes, c)
+		if err != nil {
+			return err
+		}
+		if action == failedjobs.Retry {
+			fitting, err := j.retriable(ctx, page.letters)
+			if err != nil {
+				return err
+			}
+			if fitting < len(page.letters) {
+				page.cut(fitting)
+				next, step.Waiting = page.covered.Last+1, fitting == 0
+			}
+		}
+		step.Next = cursorAfter(c, next)
+		if page.covered.Len() > 0 && indexes[page.id] != nil {
+			step.Tally, err = j.closeLetters(ctx, action, indexes, page)
+		}
+		return err
+	})
+	return step, err
+}
+
+// retriable returns how many of the first letters' jobs their share partitions have room for.
+func (j jobs) retriable(ctx context.Context, letters []letter) (int, error) {
+	var ids []backend.Partition
+	for index := range offsetsByPartition(letters) {
+		if j.has(index) {
+			ids = append(ids, j.partition(index))
+		}
+	}
+	room := map[int32]int64{}
+	for i, position := range j.service.Positions(ctx, j.group, ids...) {
+		if position.Err != nil {
+			return 0, position.Err
+		}
+		if position.Start >= 0 && position.End < 0 {
+			return 0, errOlderLeader
+		}
+		room[ids[i].Index] = position.retryRoom
+	}
+	for i, l := range letters {
+		if j.has(l.partition) && room[l.partition] == 0 {
+			return i, nil
+		}
+		room[l.partition]--
+	}
+	return len(letters), nil
+}
+
+// closeLetters retries or drops the jobs of a page, and closes all its letters.
+func (j jobs) closeLetters(ctx context.Context, action failedjobs.Action, indexes letterIndexes, page letterPage) (tally failedjobs.Tally, err error) {
+	after := indexes[page.id].closing(page.covered)
+	if len(after.bookmark.metadata()) > maxBookmarkMetadata {
+		return tally, ErrTooScattered
+	}
+	if action == failedjobs.Retry {
+		tally.Expired, err = j.reopen(ctx, page.letters)
+	}
+	if err == nil {
+		err = j.service.openLetters.bookmarks.commit(ctx, j.queue, page.id, after.bookmark)
+	}
+	if err != nil {
+		return failedjobs.Tally{}, err
+	}
+	indexes[page.id] = after
+	tally.Letters = int64(len(page.letters)) - tally.Expired
+	if action == failedjobs.Drop {
+		j.service.losses.droppedByOperator.Add(float64(tally.Letters))
+	}
+	j.service.losses.droppedByOperator.Add(float64(tally.Expired))
+	return tally, nil
+}
+
+// reopen offers the jobs of some letters to the group again, except those that have expired.
+func (j jobs) reopen(ctx context.Context, letters []letter) (expired int64, _ error) {
+	isExpired, err := j.expired(ctx, letters)
+	if err != nil {
+		return 0, err
+	}
+	present := slices.DeleteFunc(slices.Clone(letters), isExpired)
+	offsets := offsetsByPartition(present)
+	for _, index := range slices.Sorted(maps.Keys(offsets)) {
+		r := settleRequest{Group: j.group, Partition: j.partition(index)}
+		for _, offset := range offsets[index] {
+			r.Reopen = window.AppendOffset(r.Reopen, offset)
+		}
+		if _, err := j.service.directory.settle(ctx, r); err != nil {
+			return 0, err
+		}
+	}
+	return int64(len(letters) - len(present)), nil
+}
+
+// changeOne handles a job, whether it is kept or has letters.
+func (j jobs) changeOne(ctx context.Context, action failedjobs.Action, job failedjobs.ID) (step failedjobs.Step, err error) {
+	if j.has(job.Partition) {
+		step.Kept, err = j.changeKept(ctx, action, j.partition(job.Partition), window.Range{First: job.Offset, Last: job.Offset}.Intersect(allOffsets))
+	}
+	if err != nil {
+		return step, err
+	}
+	err = j.service.openLetters.with(ctx, j.queue, func(indexes letterIndexes) error {
+		pages, err := j.lettersOf(ctx, indexes, job)
+		if err != nil {
+			return err
+		}
+		for _, page := range pages {
+			tally, err := j.closeSingle(ctx, action, indexes, page)
+			if err != nil {
+				return err
+			}
+			step.Tally = step.Plus(tally)
+		}
+		return nil
+	})
+	return step, err
+}
+
+// closeSingle is closeLetters for a page with one letter, except that it does not close a letter that it cannot retry.
+func (j jobs) closeSingle(ctx context.Context, action failedjobs.Action, indexes letterIndexes, page letterPage) (failedjobs.Tally, error) {
+	if action == failedjobs.Retry {
+		expired, err := j.expired(ctx, page.letters)
+		if err != nil {
+			return failedjobs.Tally{}, err
+		}
+		if expired(page.letters[0]) {
+			return failedjobs.Tally{Expired: 1}, nil
+		}
+	}
+	return j.closeLetters(ctx, action, indexes, page)
+}

@@ -1,0 +1,203 @@
+package share
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"maps"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/iggykafka/gateway/core/backend"
+	"github.com/iggykafka/gateway/core/cluster"
+	"github.com/iggykafka/gateway/internal/groups/failedjobs"
+	"github.com/iggykafka/gateway/internal/groups/share/window"
+)
+
+const (
+	// letterCountInterval is the interval at which the controller counts all open letters.
+	letterCountInterval = 10 * time.Second
+	// letterCountTimeout is how long a request waits for a count. After a start, the letters may take longer to read.
+	letterCountTimeout = 2 * time.Second
+)
+
+// openLetters knows the open dead letters of each queue. The bookmarks and the logs are the truth, and it only caches
+// an index of them. The requests that close letters all run on the controller, where it serializes them.
+type openLetters struct {
+	log       partitionLog
+	bookmarks bookmarks
+	losses    *losses
+	// total is the result of the latest countAll.
+	total atomic.Int64
+
+	mu     sync.Mutex
+	queues map[queue]*queueLetters
+}
+
+// queueLetters are the indexes of one queue.
+type queueLetters struct {
+	// busy is a semaphore with one permit, which guards indexes.
+	busy    chan struct{}
+	indexes letterIndexes
+}
+
+// letterIndexes has an index for each partition in which a queue has a bookmark.
+type letterIndexes map[backend.Partition]*letterIndex
+
+func newOpenLetters(log partitionLog, losses *losses) *openLetters {
+	return &openLetters{log: log, bookmarks: bookmarks{log.Backend}, losses: losses, queues: map[queue]*queueLetters{}}
+}
+
+// with brings the indexes of a queue up to date, and calls use while no other call has them. The map is nil if the
+// queue has never had a letter.
+func (o *openLetters) with(ctx context.Context, q queue, use func(letterIndexes) error) error {
+	letters, err := o.find(ctx, q)
+	if err != nil {
+		return err
+	}
+	if letters == nil {
+		return use(nil)
+	}
+	select {
+	case letters.busy <- struct{}{}:
+		defer func() { <-letters.busy }()
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+	if err := o.update(ctx, q, letters.indexes); err != nil {
+		return err
+	}
+	return use(letters.indexes)
+}
+
+// find returns nil for a queue without bookmarks, which thus takes no memory.
+func (o *openLetters) find(ctx context.Context, q queue) (*queueLetters, error) {
+	if marks, err := o.bookmarks.of(ctx, q, nil); len(marks) == 0 {
+		return nil, err
+	}
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if o.queues[q] == nil {
+		o.queues[q] = &queueLetters{busy: make(chan struct{}, 1), indexes: letterIndexes{}}
+	}
+	return o.queues[q], nil
+}
+
+func (o *openLetters) update(ctx context.Context, q queue, indexes letterIndexes) error {
+	marks, err := o.bookmarks.of(ctx, q, nil)
+	if err != nil {
+		return err
+	}
+	maps.DeleteFunc(indexes, func(id backend.Partition, x *letterIndex) bool {
+		mark, exists := marks[id]
+		return !exists || !mark.equal(x.bookmark) || x.epoch != o.log.leaderEpoch(id)
+	})
+	for id, mark := range marks {
+		if indexes[id] == nil {
+			indexes[id] = &letterIndex{bookmark: mark, epoch: o.log.leaderEpoch(id), scanned: mark.first}
+		}
+		if err := o.scan(ctx, q, id, indexes[id]); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// scan makes an index follow its log. After an error, the next call continues where this one has stopped.
+func (o *openLetters) scan(ctx context.Context, q queue, id backend.Partition, x *letterIndex) error {
+	bounds, err := o.log.Bounds(ctx, id)
+	if err != nil {
+		return err
+	}
+	o.reportDeleted(ctx, q, id, x.remove(window.Range{Last: bounds.Start - 1}))
+	x.scanned = max(x.scanned, bounds.Start)
+	for x.scanned < bounds.End {
+		letters, next, err := readLetters(ctx, o.log, q, id, x.scanned)
+		if err != nil {
+			return err
+		}
+		x.add(letters, next)
+	}
+	return nil
+}
+
+// reportDeleted counts open letters that their topic has deleted. The source of a mirror has counted its own.
+func (o *openLetters) reportDeleted(ctx context.Context, q queue, id backend.Partition, deleted []letterRun) {
+	if len(deleted) == 0 || !cluster.IsController(o.log.gateways) || isMirror(ctx, o.log, id.Topic) {
+		return
+	}
+	for _, run := range deleted {
+		o.losses.drop(key{q.group, id}, lostLetters, run.Range)
+	}
+}
+
+// counts returns the number of a queue's open letters by the partition of their originals.
+func (o *openLetters) counts(ctx context.Context, q queue) (map[int32]int64, error) {
+	counts := map[int32]int64{}
+	err := o.with(ctx, q, func(indexes letterIndexes) error {
+		for _, x := range indexes {
+			for _, run := range x.open {
+				counts[run.partition] += run.Len()
+			}
+		}
+		return nil
+	})
+	return counts, err
+}
+
+// countAll updates o.total, and forgets the queues that have lost their bookmarks. groups are the sorted IDs of the
+// share groups. After an error, the total does not fall, because the letters that could not be counted may be open.
+func (o *openLetters) countAll(ctx context.Context, groups []string) error {
+	queues, err := o.queuesOf(ctx, groups)
+	if err != nil {
+		return err
+	}
+	o.mu.Lock()
+	maps.DeleteFunc(o.queues, func(q queue, _ *queueLetters) bool { return !queues[q] })
+	o.mu.Unlock()
+	var total int64
+	for q := range queues {
+		n, countErr := o.countLive(ctx, q)
+		total, err = total+n, cmp.Or(err, countErr)
+	}
+	if err != nil {
+		total = max(total, o.total.Load())
+	}
+	o.total.Store(total)
+	return err
+}
+
+// queuesOf returns the queues of some groups that have bookmarks.
+func (o *openLetters) queuesOf(ctx context.Context, groups []string) (map[queue]bool, error) {
+	if len(groups) == 0 {
+		return nil, nil
+	}
+	ids, err := o.log.OffsetGroups(ctx)
+	queues := map[queue]bool{}
+	for _, id := range ids {
+		group, topic, isBookmark := failedjobs.OwnerOfBookmarks(id)
+		if _, exists := slices.BinarySearch(groups, group); isBookmark && exists {
+			queues[queue{group, topic}] = true
+		}
+	}
+	return queues, err
+}
+
+// countLive returns the number of a queue's open letters, or 0 if its topic is gone or is a mirror, where nobody can
+// retry them.
+func (o *openLetters) countLive(ctx context.Context, q queue) (total int64, _ error) {
+	topic, err := o.log.Topic(ctx, q.topic)
+	if errors.Is(err, backend.ErrUnknownTopic) {
+		return 0, nil
+	}
+	if err != nil || topic.Config.MirrorSource != "" {
+		return 0, err
+	}
+	counts, err := o.counts(ctx, q)
+	for _, n := range counts {
+		total += n
+	}
+	return total, err
+}
