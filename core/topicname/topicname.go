@@ -50,12 +50,22 @@ func CanCollide(name string) bool { return strings.ContainsAny(name, "._") }
 // It has both a prefix and a suffix, so that a subscription to a pattern such as jobs.* or .*\.events does not match it.
 // If the name would be too long, a hash replaces the end of the topic's name.
 func DeadLetters(topic string) string {
-	const prefix, suffix, hashBytes = "dlq.auto.", ".letters", 8
-	if room := MaxLength - len(prefix) - len(suffix); len(topic) > room {
+	const hashBytes = 8
+	if room := MaxLength - len(lettersPrefix) - len(lettersSuffix); len(topic) > room {
 		hash := sha256.Sum256([]byte(topic))
 		topic = topic[:room-2*hashBytes] + hex.EncodeToString(hash[:hashBytes])
 	}
-	return prefix + topic + suffix
+	return lettersPrefix + topic + lettersSuffix
+}
+
+const lettersPrefix, lettersSuffix = "dlq.auto.", ".letters"
+
+// SourceOfDeadLetters reverses [DeadLetters], except that it cannot restore the end of a name that was too long. ok is
+// false if the name is not that of a default dead-letter topic.
+func SourceOfDeadLetters(name string) (topic string, ok bool) {
+	rest, hasPrefix := strings.CutPrefix(name, lettersPrefix)
+	topic, hasSuffix := strings.CutSuffix(rest, lettersSuffix)
+	return topic, hasPrefix && hasSuffix
 }
 
 // The names of Kafka's internal topics.

@@ -37,3 +37,15 @@ func TestKey(t *testing.T) {
 	require.True(t, CanCollide("a_b"))
 	require.False(t, CanCollide("a-b"))
 }
+
+func TestDeadLetters(t *testing.T) {
+	require.Equal(t, "dlq.auto.jobs.letters", DeadLetters("jobs"))
+	source, ok := SourceOfDeadLetters(DeadLetters("jobs"))
+	require.Equal(t, []any{"jobs", true}, []any{source, ok})
+	_, ok = SourceOfDeadLetters("dlq.jobs.letters")
+	require.False(t, ok)
+
+	long := strings.Repeat("x", MaxLength-1)
+	require.NoError(t, Check(DeadLetters(long+"a")))
+	require.NotEqual(t, DeadLetters(long+"a"), DeadLetters(long+"b"))
+}

@@ -28,7 +28,7 @@ var allowed = []allowance{
 	{`ShareMembers/(no|long) member ID v1`, `ErrorMessage`, `null`, `"MemberId .*`, "says what is wrong"},
 	{`ShareMembers/unknown group v1`, `Error(Code|Message)`, `69|"Share group .*`, `25|"Group .*`, "groups do not outlive the gateway: 25 makes their members join again"},
 	{`ShareMembers/set share.record.lock.duration.ms=3600001 v1`, `.*ErrorMessage`, `".* 15000 to .*`, `".* 1000 to .*`, "locks may last from a second to an hour"},
-	{`ShareMembers/default of share.(auto.offset.reset|isolation.level|record.lock.duration.ms) v4`, `.*Value`, `"(latest|read_uncommitted|30000)"`, `"(earliest|read_committed|300000)"`, "the defaults skip and repeat no jobs"},
+	{`ShareMembers/default of share.(auto.offset.reset|isolation.level|record.lock.duration.ms|delivery.count.limit) v4`, `.*Value`, `"(latest|read_uncommitted|30000|5)"`, `"(unread|read_committed|300000|10)"`, "the defaults skip and repeat no jobs"},
 	{`ShareMembers/default of .*assignment.interval.ms v4`, `.*Value`, `"1000"`, `"0"`, "only large groups wait between assignments"},
 	{`ShareMembers/default of .*(offload|recovery|warmup|task.offset).*`, `Resources.0..Configs.*`, `null|absent`, `.*`, "Kafka does not list internal configs"},
 

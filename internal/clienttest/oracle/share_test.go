@@ -95,7 +95,9 @@ func describeBatches(data []byte) (text []byte) {
 		_ = b.Read(context.Background(), 1<<20, func(r *record.Record) error {
 			text = fmt.Appendf(text, "%d:%s ", b.BaseOffset+int64(r.OffsetDelta), r.Value)
 			for h := r.Headers; h.Next(); {
-				text = fmt.Appendf(text, "%s=%s ", h.Name, h.Value)
+				if string(h.Name) != "__dlq.errors.timestamp" { // only the gateway adds it to a dead letter
+					text = fmt.Appendf(text, "%s=%s ", h.Name, h.Value)
+				}
 			}
 			return nil
 		})

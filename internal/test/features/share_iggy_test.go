@@ -89,10 +89,10 @@ func TestANewShareGroupOnIggyStartsAfterTheProgressOfOthers(t *testing.T) {
 
 		commit("early")
 		commit("forgotten")
-		require.EqualValues(t, 2, startIn("early"))
+		require.EqualValues(t, 1, startIn("early"))
 		require.Zero(t, startIn("unread"))
 		commit("late")
-		require.EqualValues(t, 2, startIn("late"))
+		require.EqualValues(t, 1, startIn("late"))
 		_, err = admin.DeleteGroup(t.Context(), "reader-of-forgotten")
 		require.NoError(t, err)
 		require.Zero(t, startIn("forgotten"))

@@ -91,7 +91,7 @@ func TestPromotionFencesShareGroups(t *testing.T) {
 	}}
 	configs, err := describe.RequestWith(t.Context(), target.Client)
 	require.NoError(t, err)
-	require.Equal(t, "earliest", *configs.Resources[0].Configs[0].Value)
+	require.Equal(t, "unread", *configs.Resources[0].Configs[0].Value)
 	moveShareGroup(t, target, 7)
 }
 

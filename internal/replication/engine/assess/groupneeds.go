@@ -36,7 +36,7 @@ func (a *assessor) checkNeeds(group *observe.Group, verdict *Group) {
 			verdict.Detail += ", and without its local state"
 		}
 	case group.Share != nil:
-		verdict.Detail = "share group: records that it has acknowledged beyond its start offsets are delivered again"
+		a.judgeRepeats(group, verdict)
 	}
 }
 

@@ -73,7 +73,9 @@ type GroupOffsets struct {
 	// AlsoCommitted is set only for a share group. It has the topics for which the same group ID also has a consumer
 	// group's committed offsets, which a gateway with the memory coordinator allows.
 	AlsoCommitted []string
-	Err           error
+	// Share is set only for a share group.
+	Share ShareProgress
+	Err   error
 }
 
 // FetchOffsets returns the committed offsets of the named groups, or the start offsets of those that listed shows as
@@ -139,8 +141,8 @@ func (c *Cluster) offsetsOf(ctx context.Context, name string, fetched kadm.Fetch
 	if err := unlessAbsent(cmp.Or(got.Err, got.Fetched.Error())); err != nil || !share {
 		return GroupOffsets{OffsetResponses: got.Fetched}, err
 	}
-	starts, err := c.StartOffsets(ctx, name)
-	offsets := GroupOffsets{OffsetResponses: starts, AlsoCommitted: got.Fetched.Partitions().Topics()}
+	starts, progress, err := c.shareOffsets(ctx, name)
+	offsets := GroupOffsets{OffsetResponses: starts, AlsoCommitted: got.Fetched.Partitions().Topics(), Share: progress}
 	return offsets, unlessAbsent(cmp.Or(err, starts.Error()))
 }
 
@@ -150,16 +152,4 @@ func unlessAbsent(err error) error {
 		return nil
 	}
 	return err
-}
-
-// StartOffsets returns a share group's start offsets in the form of committed offsets.
-func (c *Cluster) StartOffsets(ctx context.Context, name string) (kadm.OffsetResponses, error) {
-	described, err := c.Admin.DescribeShareGroupOffsets(ctx, name)
-	offsets := kadm.OffsetResponses{}
-	for _, partitions := range described[name].Offsets {
-		for _, o := range partitions {
-			offsets.Add(kadm.OffsetResponse{Offset: kadm.Offset{Topic: o.Topic, Partition: o.Partition, At: o.StartOffset, LeaderEpoch: -1}, Err: o.Err})
-		}
-	}
-	return offsets, cmp.Or(err, described[name].Err)
 }

@@ -77,10 +77,21 @@ type Offset struct {
 	// TargetAsOf tells how recent the target's offset is: at that time, the source had the same commit. It is zero unless a
 	// run knows such a time.
 	TargetAsOf time.Time
+	// MetadataIsState is set if the metadata says which records are finished: for a share group's window, and for the
+	// bookmark of its dead letters.
+	MetadataIsState bool
+	// Repeats is how many finished records of a share group the target would deliver again, because the window is not copied.
+	Repeats int64
 }
 
+// UnknownRepeats is Offset.Repeats if the source does not report the group's lag.
+const UnknownRepeats = -1
+
 // InSync reports whether the group would read the same next record on both sides.
-func (o Offset) InSync() bool { return o.Translated >= 0 && o.Target.At == o.Translated }
+func (o Offset) InSync() bool {
+	sameState := !o.MetadataIsState || o.Source.Metadata == o.Target.Metadata
+	return o.Translated >= 0 && o.Target.At == o.Translated && sameState
+}
 
 // NeedsNoCommit reports whether a run has nothing left to commit for this offset. If no run has committed it yet, one
 // must do so even if both sides agree, because only then does the offset count as copied.

@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/iggykafka/gateway/internal/groups/failedjobs"
 	"github.com/iggykafka/gateway/internal/replication/engine/cluster"
 	"github.com/iggykafka/gateway/internal/replication/engine/state"
 )
@@ -75,11 +76,14 @@ func (r *groupReader) buildGroup(ctx context.Context, snapshot *Snapshot, name s
 	for _, commit := range source.Sorted() {
 		group.addOffset(snapshot, commit.Offset, target.OffsetResponses)
 	}
+	if group.Share != nil {
+		group.decideOnWindows(snapshot, source.Share, target.Share)
+	}
 	if group.Share != nil && group.readsOnlyPromoted(snapshot) {
 		group.Share.MissingConfigs = nil // no run copies its configs any more
 	}
 	group.HasOwnTargetOffset = r.hasOwnOffset(ctx, snapshot, name, target.OffsetResponses)
-	group.IsStreamsApp = isStreams(snapshot, listed, group)
+	group.IsStreamsApp = group.Share == nil && isStreams(snapshot, listed, group)
 	group.Changelogs = changelogsOf(snapshot, r.source.listedGroups, name)
 	return group, ctx.Err()
 }
@@ -137,6 +141,7 @@ func (g *Group) addOffset(snapshot *Snapshot, source kadm.Offset, targetOffsets 
 	stored := partition.Stored() // nil if partition is nil
 	offset := offsetOnTarget(name, g.Name, target.Offset, stored)
 	offset.Source = source
+	offset.MetadataIsState = failedjobs.IsBookmarkGroup(g.Name)
 	if !g.HasSourceMembers { // a group with members may have committed since the bounds were read
 		offset.BeyondSourceEnd = bounds.Known() && source.At > bounds.Value.End
 	}

@@ -48,7 +48,8 @@ func (r *groupReader) fetchSource(ctx context.Context, snapshot *Snapshot) (map[
 			listing.ActiveConnectGroup = name
 		}
 	}
-	offsets, err := r.source.offsets(ctx, names, r.source.listedGroups)
+	offsets, err := r.sourceOffsets(ctx, snapshot, names)
+	names = union(names, slices.Collect(maps.Keys(offsets)))
 	if err == nil && len(names) > 0 {
 		err = r.recheckTopics(ctx, snapshot, offsets)
 	}

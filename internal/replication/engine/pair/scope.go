@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/iggykafka/gateway/core/topicname"
+	"github.com/iggykafka/gateway/internal/groups/failedjobs"
 	"github.com/iggykafka/gateway/internal/replication/engine/cluster"
 	"github.com/iggykafka/gateway/internal/replication/engine/state"
 	"github.com/iggykafka/gateway/internal/replication/replicastatus"
@@ -97,15 +99,34 @@ func (s Scope) CoversTopic(t cluster.Topic) bool {
 	if s.system(t.Name) && !slices.ContainsFunc(s.TopicPatterns, selectsOnPurpose) {
 		return false
 	}
-	return Selected(s.TopicPatterns, s.ExcludeTopics, t.Name)
+	return s.selectsTopic(t.Name)
 }
 
-// CoversGroup reports whether a group is covered.
-func (s Scope) CoversGroup(name string) bool { return Selected(s.GroupPatterns, s.ExcludeGroups, name) }
+// selectsTopic reports whether the patterns select a topic. A topic brings its default dead-letter topic along.
+func (s Scope) selectsTopic(name string) bool {
+	if Selected(s.TopicPatterns, s.ExcludeTopics, name) {
+		return true
+	}
+	source, isDefault := topicname.SourceOfDeadLetters(name)
+	if !isDefault || !Selected(nil, s.ExcludeTopics, name) {
+		return false
+	}
+	namesSource := func(pattern string) bool { return topicname.DeadLetters(pattern) == name } // even if that is shortened
+	return Selected(s.TopicPatterns, s.ExcludeTopics, source) || slices.ContainsFunc(s.TopicPatterns, namesSource)
+}
+
+// CoversGroup reports whether a group is covered. A share group brings the bookmarks of its dead letters along, but only
+// with the same offsets, because a letter names its job by the offset.
+func (s Scope) CoversGroup(name string) bool {
+	if owner, topic, isBookmark := failedjobs.OwnerOfBookmarks(name); isBookmark {
+		return s.same && s.CoversTopicName(topic) && Selected(s.GroupPatterns, s.ExcludeGroups, owner)
+	}
+	return Selected(s.GroupPatterns, s.ExcludeGroups, name)
+}
 
 // CoversTopicName reports whether the patterns or an earlier run select a name, even that of a system topic.
 func (s Scope) CoversTopicName(topic string) bool {
-	return Selected(s.TopicPatterns, s.ExcludeTopics, topic) || s.earlier[topic] != nil
+	return s.selectsTopic(topic) || s.earlier[topic] != nil
 }
 
 // Omits reports whether the operator's selection leaves out a topic that would otherwise be covered.

@@ -41,19 +41,14 @@ func (p *planner) shareDefaults(ctx context.Context) error {
 // differingDefaults compares the configs that a share group sets on neither side.
 func differingDefaults(source, target cluster.Description) (differences []string) {
 	isSet := func(config string) bool { return source.Overrides[config] != "" || target.Overrides[config] != "" }
-	reset, limit := groupconfig.ShareAutoOffsetReset.Definition, groupconfig.ShareDeliveryLimit.Name
-	for _, config := range []string{reset.Name, groupconfig.ShareIsolationLevel.Name, groupconfig.ShareLockDuration.Name, groupconfig.ShareMaxLocks.Name, limit} {
+	for _, config := range []string{
+		groupconfig.ShareAutoOffsetReset.Name, groupconfig.ShareIsolationLevel.Name, groupconfig.ShareLockDuration.Name,
+		groupconfig.ShareMaxLocks.Name, groupconfig.ShareDeliveryLimit.Name,
+	} {
 		from, to := source.Effective[config], target.Effective[config]
 		if from != "" && to != "" && from != to && !isSet(config) {
 			differences = append(differences, fmt.Sprintf("%s=%s (was %s)", config, to, from))
 		}
-	}
-	// No value shows that a broker keeps records. But those that do are the only ones that start at the earliest by default.
-	keeps := func(d cluster.Description) bool {
-		return d.Overrides[reset.Name] == "" && d.Effective[reset.Name] == reset.Default
-	}
-	if len(differences) > 0 && keeps(target) && !keeps(source) && !isSet(limit) && !isSet(groupconfig.DeadLetterTopic.Name) {
-		differences = append(differences, "a record that is released at "+limit+" is retried later (was dropped)")
 	}
 	return differences
 }

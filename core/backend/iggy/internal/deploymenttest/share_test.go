@@ -16,6 +16,7 @@ import (
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/core/record/recordtest"
+	"github.com/iggykafka/gateway/internal/groups/failedjobs"
 	"github.com/iggykafka/gateway/internal/groups/share"
 	"github.com/iggykafka/gateway/internal/groups/share/window"
 	"github.com/iggykafka/gateway/internal/storage/format"
@@ -402,6 +403,41 @@ func TestNextLeaderWritesDeadLettersWithoutARequest(t *testing.T) {
 		q.two.take(q.jobs[0])
 		require.Zero(t, q.controller.bounds(letters).End)
 		q.AwaitWithin(survey, "the dead letter", func() bool { return q.controller.bounds(letters).End == 1 })
+	})
+}
+
+func TestControllerListsAndRetriesTheFailedJobsOfAllLeaders(t *testing.T) {
+	simulateQueue(t, func(t *testing.T, q *queue) {
+		rejecting, releasing := q.one, q.two.at(q.jobs[1])
+		rejecting.produce("a", "b")
+		rejecting.acquires("[{{0 1} 1}]")
+		require.NoError(t, rejecting.ack(1, 1, window.Accept))
+		require.NoError(t, rejecting.ack(0, 0, window.Reject))
+		releasing.produce("c")
+		for count := 1; count <= 5; count++ {
+			releasing.acquires(fmt.Sprintf("[{{0 0} %d}]", count))
+			require.NoError(t, releasing.ack(0, 0, window.Release))
+		}
+		releasing.produce("d")
+		q.AwaitWithin(survey, "the dead letter", func() bool { return q.offsets() == "[0: 2+0][1: 0+2]" })
+		offsets, err := q.controller.Offsets(t.Context(), member.Group)
+		require.NoError(t, err)
+		require.Equal(t, []int64{1, 1, 1, 2}, []int64{offsets[0].OpenLetters, offsets[1].Kept, offsets[1].FirstWaiting, offsets[1].End})
+
+		var listed []string
+		for job, err := range failedjobs.List(t.Context(), q.controller.Service, member.Group, failedjobs.All("jobs")) {
+			require.NoError(t, err)
+			listed = append(listed, fmt.Sprint(job.ID, " ", job.State))
+		}
+		require.Equal(t, []string{"jobs:1:0 resting", "jobs:0:0 dead-letter"}, listed)
+		for next := new(failedjobs.Cursor); next != nil; {
+			step, err := q.controller.ChangeJobs(t.Context(), member.Group, q.topic("jobs"), failedjobs.Change{Action: failedjobs.Retry, Cursor: *next})
+			require.NoError(t, err)
+			next = step.Next
+		}
+		releasing.acquires("[{{0 0} 1} {{1 1} 1}]")
+		q.two.take(q.jobs[0])
+		q.two.acquires("[{{0 0} 1}]")
 	})
 }
 

@@ -35,7 +35,8 @@ func (c *Copier) dueCommits(
 func (g *gate) updateTargetAsOf(group *observe.Group) {
 	for i, current := range group.Offsets {
 		passed, hasPassed := g.passedCommit(group, current)
-		targetHasIt := hasPassed && current.Target.At == passed.At
+		sameState := !current.MetadataIsState || current.Target.Metadata == passed.Metadata
+		targetHasIt := hasPassed && current.Target.At == passed.At && sameState
 		sourceHadNone := !hasPassed && g.passed.allGroupsKnown
 		if targetHasIt || sourceHadNone {
 			group.Offsets[i].TargetAsOf = g.passed.asOf
@@ -44,10 +45,12 @@ func (g *gate) updateTargetAsOf(group *observe.Group) {
 }
 
 // passedCommit returns the commit that has passed for a group in the partition of current. If the source's commit is
-// lower by now, as after a reset of the group or a recreated topic, it returns that one instead.
+// lower by now, as after a reset of the group or a recreated topic, it returns that one instead. A share group's
+// window is the exception. A retry of a job moves it back too, and it may count on dead letters that are not copied yet.
 func (g *gate) passedCommit(group *observe.Group, current observe.Offset) (commit kadm.Offset, hasPassed bool) {
 	commit, hasPassed = g.passed.offsets[observe.GroupPartition{Group: group.Name, Partition: current.Partition}]
-	if hasPassed && commit.At > current.Source.At {
+	hasWindow := group.Share != nil && current.Source.Metadata != ""
+	if hasPassed && commit.At > current.Source.At && !hasWindow {
 		return current.Source, true
 	}
 	return commit, hasPassed

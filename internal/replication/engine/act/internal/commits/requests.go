@@ -89,8 +89,8 @@ func sendCommits(
 	}
 }
 
-// copyShareGroup sets the configs of a share group that the target lacks, and then its start offsets, which take the
-// place of commits. The target refuses the offsets while the group has members.
+// copyShareGroup sets the configs of a share group that the target lacks, and then its start offsets and windows,
+// which take the place of commits. The target refuses the offsets while the group has members.
 func copyShareGroup(
 	ctx context.Context, target *cluster.Cluster, group *observe.Group,
 	offsets kadm.Offsets, mirrors map[string]cluster.Mirror,
@@ -104,7 +104,7 @@ func copyShareGroup(
 	if len(offsets) == 0 {
 		return nil
 	}
-	return target.SetStartOffsets(ctx, group.Name, offsets, mirrors)
+	return target.SetShareOffsets(ctx, group.Name, offsets, mirrors)
 }
 
 // sendDeletion deletes a commit from a mirror by committing the offset -1, which a gateway takes for a deletion.

@@ -1,0 +1,105 @@
+package observe
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+
+	"github.com/iggykafka/gateway/internal/groups/failedjobs"
+	"github.com/iggykafka/gateway/internal/replication/engine/cluster"
+)
+
+// This file has what is special about reading share groups.
+//
+// A failed job is either unfinished in its group's window, or has a dead letter that the group's bookmark shows as open.
+// The bookmarks are the commits of a group of their own; see package failedjobs. A reading in which a job is in neither
+// place would lose it in a failover. The source changes the two in these orders:
+//
+//	a first failure  commits the bookmark, writes the letter, and then finishes the job in the window
+//	a retry          reopens the job in the window, and then moves the bookmark past its letter
+//
+// So the bookmarks are read before the windows, and those that are new by then are added afterwards.
+
+// sourceOffsets reads the offsets of the named groups, and of the bookmark groups that it finds meanwhile.
+func (r *groupReader) sourceOffsets(ctx context.Context, snapshot *Snapshot, names []string) (map[string]cluster.GroupOffsets, error) {
+	isOther := func(name string) bool { return !failedjobs.IsBookmarkGroup(name) }
+	all, err := r.source.offsets(ctx, slices.DeleteFunc(slices.Clone(names), isOther), nil)
+	if err != nil {
+		return nil, err
+	}
+	others, err := r.source.offsets(ctx, slices.DeleteFunc(slices.Clone(names), failedjobs.IsBookmarkGroup), r.source.listedGroups)
+	if err != nil {
+		return nil, err
+	}
+	maps.Copy(all, others)
+	return all, r.addNewBookmarks(ctx, snapshot, all)
+}
+
+// addNewBookmarks reads the bookmarks of all share groups again. It gives a share group an error if they cannot be
+// copied together with its windows.
+func (r *groupReader) addNewBookmarks(ctx context.Context, snapshot *Snapshot, all map[string]cluster.GroupOffsets) error {
+	owners := map[string]string{}
+	for name, offsets := range all {
+		for topic := range offsets.OffsetResponses {
+			if id := failedjobs.BookmarkGroup(name, topic); offsets.Share.KnowsWindows && snapshot.Scope.CoversGroup(id) {
+				owners[id] = name
+			}
+		}
+	}
+	later, err := r.source.FetchOffsets(ctx, slices.Collect(maps.Keys(owners)), nil)
+	for id, bookmarks := range later {
+		earlier := all[id]
+		if err := whyNotCopyable(snapshot, earlier, bookmarks); err != nil {
+			all[owners[id]] = cluster.GroupOffsets{Err: fmt.Errorf("its open dead letters are in the group %s: %w", id, err)}
+			continue
+		}
+		bookmarks.Each(func(o kadm.OffsetResponse) {
+			if _, known := earlier.Lookup(o.Topic, o.Partition); !known {
+				earlier.Add(o)
+				all[id] = earlier
+			}
+		})
+	}
+	return err
+}
+
+func whyNotCopyable(snapshot *Snapshot, readings ...cluster.GroupOffsets) error {
+	for _, bookmarks := range readings {
+		if bookmarks.Err != nil {
+			return bookmarks.Err
+		}
+		for topic := range bookmarks.OffsetResponses {
+			if _, existed := snapshot.SourceMetadata.Topics[topic]; !existed && snapshot.Scope.CoversTopicName(topic) {
+				return fmt.Errorf("the topic %s was created during the listing: %w", topic, cluster.ErrAgain)
+			}
+		}
+	}
+	return nil
+}
+
+// decideOnWindows keeps the windows that a run can copy. For the other offsets of a share group, it notes how many
+// finished records would be delivered again.
+func (g *Group) decideOnWindows(snapshot *Snapshot, source, target cluster.ShareProgress) {
+	for i := range g.Offsets {
+		o := &g.Offsets[i]
+		o.MetadataIsState = true
+		if snapshot.SameOffsets && source.HasWindow[o.Partition] && target.KnowsWindows {
+			continue
+		}
+		o.Source.Metadata = ""
+		partition := snapshot.Partition(o.Partition)
+		if partition == nil || !partition.SourceBounds.Present() { // the topic's own verdict says so
+			continue
+		}
+		beyondStart := partition.SourceBounds.Value.End - max(o.Source.At, partition.SourceBounds.Value.Start)
+		switch lag := source.Lags[o.Partition]; {
+		case lag >= 0:
+			o.Repeats = max(beyondStart-lag, 0)
+		case beyondStart > 0:
+			o.Repeats = UnknownRepeats
+		}
+	}
+}

@@ -1,0 +1,110 @@
+package migration
+
+import (
+	"fmt"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/iggykafka/gateway/internal/groups/failedjobs"
+	"github.com/iggykafka/gateway/internal/replication/migrate"
+	"github.com/iggykafka/gateway/internal/replication/migrate/migratetest"
+)
+
+// work acknowledges the records of orders that the group workers gets at once, and returns their offsets. It accepts
+// those that results lacks.
+func work(t *testing.T, side *migratetest.Side, results map[int64]kgo.AckStatus) (offsets []int64) {
+	topics, err := side.Admin.ListTopics(t.Context(), "orders")
+	require.NoError(t, err)
+	group, member := "workers", "m"
+	fetched, err := (&kmsg.ShareFetchRequest{
+		GroupID: &group, MemberID: &member, MaxBytes: 1 << 20, MaxRecords: 500, BatchSize: 500,
+		Topics: []kmsg.ShareFetchRequestTopic{{TopicID: topics["orders"].ID, Partitions: make([]kmsg.ShareFetchRequestTopicPartition, 1)}},
+	}).RequestWith(t.Context(), side.Client.Broker(int(topics["orders"].Partitions[0].Leader)))
+	require.NoError(t, err)
+	var acks kmsg.ShareAcknowledgeRequestTopicPartition
+	for _, r := range fetched.Topics[0].Partitions[0].AcquiredRecords {
+		for offset := r.FirstOffset; offset <= r.LastOffset; offset++ {
+			offsets = append(offsets, offset)
+			acks.AcknowledgementBatches = append(acks.AcknowledgementBatches, kmsg.ShareAcknowledgeRequestTopicPartitionAcknowledgementBatch{
+				FirstOffset: offset, LastOffset: offset, AcknowledgeTypes: []int8{int8(max(results[offset], kgo.AckAccept))},
+			})
+		}
+	}
+	acknowledged, err := (&kmsg.ShareAcknowledgeRequest{
+		GroupID: &group, MemberID: &member, ShareSessionEpoch: -1,
+		Topics: []kmsg.ShareAcknowledgeRequestTopic{{TopicID: topics["orders"].ID, Partitions: []kmsg.ShareAcknowledgeRequestTopicPartition{acks}}},
+	}).RequestWith(t.Context(), side.Client.Broker(int(topics["orders"].Partitions[0].Leader)))
+	require.NoError(t, err)
+	require.Zero(t, acknowledged.ErrorCode)
+	return offsets
+}
+
+// awaitFailed waits until the failed jobs of the group workers are these, each as "OFFSET STATE".
+func awaitFailed(t *testing.T, side *migratetest.Side, want ...string) {
+	migratetest.Await(t, fmt.Sprint("the failed jobs ", want), func() bool {
+		var got []string
+		for job, err := range failedjobs.List(t.Context(), failedjobs.Client{Requestor: side.Client}, "workers", failedjobs.All("orders")) {
+			require.NoError(t, err)
+			got = append(got, fmt.Sprint(job.Offset, " ", job.State))
+		}
+		return fmt.Sprint(got) == fmt.Sprint(want)
+	})
+}
+
+func retry(t *testing.T, side *migratetest.Side, s failedjobs.Selection) (failedjobs.Tally, error) {
+	return failedjobs.Client{Requestor: side.Client}.Apply(t.Context(), "workers", failedjobs.Retry, s, func(failedjobs.Progress) bool { return true })
+}
+
+func TestAMirrorGetsTheWindowAndTheOpenLetters(t *testing.T) {
+	p := sameOrders(t)
+	p.options.Selection = migrate.Selection{TopicPatterns: []string{"orders"}, GroupPatterns: []string{"workers"}}
+	require.Len(t, work(t, p.source, map[int64]kgo.AckStatus{1: kgo.AckReject, 3: kgo.AckReject, 5: kgo.AckRelease, 7: kgo.AckReject}), 10)
+	awaitFailed(t, p.source, "1 dead-letter", "3 dead-letter", "7 dead-letter")
+	require.Empty(t, p.run().Findings)
+	require.True(t, p.status().Safe)
+	_, err := retry(t, p.target, failedjobs.All("orders"))
+	require.ErrorContains(t, err, "the topic is a mirror")
+
+	// This moves the start back, and changes only the metadata of the bookmark.
+	_, err = retry(t, p.source, failedjobs.One(failedjobs.ID{Topic: "orders", Offset: 3}))
+	require.NoError(t, err)
+	for _, g := range p.status().Groups {
+		require.Equal(t, "behind", g.State, g.Name)
+	}
+	p.run()
+	// This changes only the window.
+	require.Equal(t, []int64{3, 5}, work(t, p.source, map[int64]kgo.AckStatus{3: kgo.AckRelease}))
+	require.False(t, p.status().Safe)
+
+	p.mustFinish()
+	require.True(t, p.status().Safe)
+	require.Equal(t, []int64{3}, work(t, p.target, nil))
+	awaitFailed(t, p.target, "1 dead-letter", "7 dead-letter")
+	done, err := retry(t, p.target, failedjobs.All("orders"))
+	require.NoError(t, err)
+	require.Equal(t, failedjobs.Tally{Letters: 2}, done)
+	require.Equal(t, []int64{1, 7}, work(t, p.target, map[int64]kgo.AckStatus{7: kgo.AckReject}))
+	awaitFailed(t, p.target, "7 dead-letter")
+}
+
+func TestFinishedJobsBeyondACopiedStartOffsetNeedConsent(t *testing.T) {
+	p := orders(t)
+	work(t, p.source, map[int64]kgo.AckStatus{2: kgo.AckRelease})
+	p.run()
+	const refusal = "has finished 7 jobs beyond its start offsets, which would run again"
+	for _, step := range []string{migrate.StepConsumers, migrate.StepFinish} {
+		require.ErrorContains(t, p.status().Ready(step), refusal)
+	}
+	summary, err := p.finish()
+	require.Error(t, err)
+	require.Contains(t, text(summary.Findings), refusal)
+
+	p.options.AcceptedKinds = []string{"repeats"}
+	require.True(t, p.status().Safe)
+	p.mustFinish()
+	p.options.AcceptedKinds = nil
+	require.NoError(t, p.status().Ready(migrate.StepProducers))
+}
