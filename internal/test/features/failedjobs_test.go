@@ -30,7 +30,7 @@ func TestRejectedJobsCanBeRetriedAfterARestart(t *testing.T) {
 		}))
 		t.Run("after", func(t *testing.T) {
 			q := startQueue(t, storage)
-			jobs, worker := failedjobs.Client{Requestor: q.client}, q.join("g")
+			jobs, worker := failedjobs.Client{Requestor: q.client}, q.consumer("g")
 			apply := func(action failedjobs.Action, s failedjobs.Selection) (failedjobs.Tally, error) {
 				return jobs.Apply(t.Context(), "g", action, s, func(failedjobs.Progress) bool { return true })
 			}
