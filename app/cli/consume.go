@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math"
 	"os"
 	"os/signal"
 	"syscall"
@@ -29,6 +30,7 @@ type consumer struct {
 	limit         int64 // --num; 0 means no limit
 	readCommitted bool
 	outages       outageTracker
+	damage        damageFinder
 	downloads     slowlink.DownloadTracker
 	registry      registryFlags
 }
@@ -40,7 +42,7 @@ value_base64.
 processes it, as with "| head". To take a number of records, use --num.`
 
 func consume(o *options) *cobra.Command {
-	cons := &consumer{options: o, format: `%v\n`}
+	cons := &consumer{options: o, offsets: offsetRange{stop: math.MaxInt64}, format: `%v\n`}
 	c := &cobra.Command{
 		Use: "consume TOPIC...", Short: "Print the records of topics", Args: requireNames("topic"),
 		Long: "Print the records of topics, and wait for more until Ctrl-C, --num or :end stops it.\n\n" + offsetHelp + "\n\n" + formatHelp + "\n" + outputHelp,
@@ -184,6 +186,7 @@ func (cons *consumer) assign(ctx context.Context, admin adminClient, topics []st
 	if err != nil {
 		return nil, err
 	}
+	cons.damage = newDamageFinder(found)
 	if !cons.offsets.toEnd && len(cons.partitions) == 0 {
 		admin.kgoClient.AddConsumeTopics(topics...)
 		return nil, nil
@@ -219,6 +222,7 @@ func (cons *consumer) poll(ctx context.Context, admin adminClient, unread unread
 		fetches := admin.kgoClient.PollFetches(pollCtx)
 		cancel()
 		cons.outages.report(notes)
+		cons.damage.observe(fetches)
 		var toShow, consumed []*kgo.Record
 		for r := range fetches.RecordsAll() {
 			if cons.limit > 0 && shown == cons.limit {
@@ -241,13 +245,21 @@ func (cons *consumer) poll(ctx context.Context, admin adminClient, unread unread
 		}
 		// The last offsets of a range may hold no records, for example after compaction. Looking
 		// for such a gap during a download would only fetch the same records twice.
-		if len(consumed) == 0 && unread != nil && cons.downloads.IdleTime() > 2*pollTimeout {
-			if err := cons.skipGaps(ctx, admin, unread); err != nil {
+		if len(consumed) == 0 && cons.downloads.IdleTime() > 2*pollTimeout {
+			if err := cons.whenIdle(ctx, admin, unread, notes); err != nil {
 				return err
 			}
 		}
 	}
 	return nil
+}
+
+// whenIdle finds out whether the consumer is waiting for records that will not come.
+func (cons *consumer) whenIdle(ctx context.Context, admin adminClient, unread unreadRanges, notes io.Writer) error {
+	if unread == nil {
+		return cons.damage.check(ctx, cons, admin, notes)
+	}
+	return cons.skipGaps(ctx, admin, unread)
 }
 
 // firstFatalError returns the first error of a poll from which the client does not recover. It prints

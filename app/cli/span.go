@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/iggykafka/gateway/internal/protocol"
 	"github.com/iggykafka/gateway/internal/util/parse"
 )
 
@@ -284,6 +285,7 @@ func (cons *consumer) nextRecord(ctx context.Context, admin adminClient, tp topi
 		partition.Partition, partition.FetchOffset, partition.PartitionMaxBytes = tp.partition, next, 1<<20
 		req := kmsg.NewPtrFetchRequest()
 		req.Topics = []kmsg.FetchRequestTopic{{Topic: tp.topic, TopicID: found[tp.topic].ID, Partitions: []kmsg.FetchRequestTopicPartition{partition}}}
+		protocol.FailAtUnreadable(req)
 		if cons.readCommitted {
 			req.IsolationLevel = 1 // read_committed
 		}

@@ -39,8 +39,8 @@ var (
 	// ErrUnavailable means that the storage cannot be reached. Nothing was written.
 	ErrUnavailable = errors.New("backend unavailable")
 	// ErrUnreadable means that a log has records that the backend cannot read at the
-	// moment. An error that matches it also matches ErrUnavailable. Consumers wait at those
-	// records instead of skipping them.
+	// moment. An error that matches it also matches ErrUnavailable or ErrStorage. Consumers
+	// wait at those records instead of skipping them.
 	ErrUnreadable = errors.New("stored records cannot be read")
 	// ErrOutcomeUnknown means that the storage became unreachable during a write. The data
 	// may or may not have been written.

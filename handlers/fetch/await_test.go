@@ -14,6 +14,7 @@ import (
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/core/handlertest"
 	"github.com/iggykafka/gateway/handlers/fetch"
+	"github.com/iggykafka/gateway/internal/protocol"
 	"github.com/iggykafka/gateway/internal/storage/gapmarker"
 )
 
@@ -267,4 +268,14 @@ func TestOnlyAWidePlaceholderWaits(t *testing.T) {
 			require.Equal(t, c.wait, time.Since(began), name)
 		})
 	}
+}
+
+func TestToolsGetAnErrorAtUnreadableRecords(t *testing.T) {
+	f := store("a")
+	f.add(t, "a", 0, 100)
+	req := waiting(1, ask{"a", 0, 0, mib})
+	protocol.FailAtUnreadable(req)
+	resp, err := fetch.New(unreadable{f, backend.ErrUnreadable}, limits).Handle(t.Context(), handler.Call{}, req)
+	require.NoError(t, err)
+	require.Equal(t, kerr.KafkaStorageError.Code, resp.(*kmsg.FetchResponse).Topics[0].Partitions[0].ErrorCode)
 }

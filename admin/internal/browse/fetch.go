@@ -70,6 +70,7 @@ func (r request) serve(ctx context.Context, fetch handler.Handler) response {
 	p := kmsg.NewFetchRequestTopicPartition()
 	p.Partition, p.FetchOffset, p.PartitionMaxBytes = r.Partition.Index, r.Offset, r.MaxBytes
 	req := kmsg.NewPtrFetchRequest()
+	protocol.FailAtUnreadable(req)
 	spec := fetch.Spec()
 	req.Version, req.ReplicaID, req.MaxBytes = max(spec.Min, min(fetchVersion, spec.Max)), -1, r.MaxBytes
 	req.Topics = []kmsg.FetchRequestTopic{{Topic: r.Topic, TopicID: r.Partition.Topic, Partitions: []kmsg.FetchRequestTopicPartition{p}}}

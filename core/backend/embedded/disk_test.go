@@ -320,8 +320,11 @@ func TestDamageWhileRunning(t *testing.T) {
 		require.NoError(t, err, "no record is that late")
 		_, err = b.store.FindTime(t.Context(), p, recordtest.Time)
 		require.NoError(t, err, "the first batch is sound")
-		_, _, err = b.store.Available(t.Context(), p, 7, 1)
-		require.ErrorIs(t, err, backend.ErrStorage)
+		available, _, err := b.store.Available(t.Context(), p, 7, 1)
+		require.NoError(t, err, "an error would end the wait of a fetch")
+		require.Positive(t, available)
+		_, _, err = b.store.Read(t.Context(), backend.Read{Partition: p, Offset: 7, MaxBytes: 1, AtLeastOne: true})
+		require.ErrorIs(t, err, backend.ErrUnreadable)
 	}
 	require.Equal(t, 1, logs.FilterMessageSnippet("segment file cannot be read").Len())
 }

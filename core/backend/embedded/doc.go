@@ -42,7 +42,8 @@
 // # Errors
 //
 // Besides the errors that package backend specifies, a full or failing disk gives
-// backend.ErrStorage. So does reading a corrupt part of a segment; all other offsets
+// backend.ErrStorage. So does reading a corrupt part of a segment, whose error also
+// matches backend.ErrUnreadable, so that consumers wait there. All other offsets
 // are served. Damaged metadata makes Start fail. Verify checks a store that is not
 // open, and Repair fixes one. After a write error in the metadata, the store serves
 // only reads until it has reopened itself. After a failed sync, a partition is offline

@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/iggykafka/gateway/core/record"
+	"github.com/iggykafka/gateway/internal/protocol"
 )
 
 // Isolation says whether a reader gets the records of open and aborted transactions.
@@ -103,6 +104,7 @@ func (c *Cluster) fetchRequest(
 	req, at := kmsg.NewPtrFetchRequest(), positions{}
 	req.IsolationLevel, req.MaxWaitMillis, req.MaxBytes = int8(isolation), remoteReadMillis, maxBytes
 	req.SessionEpoch = -1 // no fetch session
+	protocol.FailAtUnreadable(req)
 	for _, i := range indexes {
 		read := reads[i]
 		p := kmsg.NewFetchRequestTopicPartition()

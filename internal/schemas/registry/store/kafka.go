@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/iggykafka/gateway/core/backend"
+	"github.com/iggykafka/gateway/internal/protocol"
 	"github.com/iggykafka/gateway/internal/schemas/registry/catalog"
 )
 
@@ -51,6 +52,7 @@ func (k Kafka) Read(ctx context.Context, id uuid.UUID, offset int64) ([]byte, er
 	partition, request := kmsg.NewFetchRequestTopicPartition(), kmsg.NewPtrFetchRequest()
 	partition.FetchOffset, partition.PartitionMaxBytes = offset, readBytes
 	request.Topics = []kmsg.FetchRequestTopic{{Topic: TopicName, TopicID: id, Partitions: []kmsg.FetchRequestTopicPartition{partition}}}
+	protocol.FailAtUnreadable(request)
 	response, err := request.RequestWith(ctx, k.Client.Broker(int(topic.Partitions[0].Leader)))
 	if err != nil {
 		return nil, asBackendError(err)

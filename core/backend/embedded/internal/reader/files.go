@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"iter"
 	"sort"
 	"sync"
@@ -157,6 +158,8 @@ func (r Files) Scan(ctx context.Context, g segment.Segment, from schema.IndexEnt
 
 // ReadError wraps a failed read in backend.ErrStorage, and logs the first one
 // of each segment. If err is nil or segment.ErrDeleted, it is returned unchanged.
+//
+// If the disk has worked but the bytes are damaged or missing, the error also matches backend.ErrUnreadable.
 func (r Files) ReadError(g segment.Segment, pos int64, err error) error {
 	if err == nil || errors.Is(err, segment.ErrDeleted) {
 		return err
@@ -164,6 +167,9 @@ func (r Files) ReadError(g segment.Segment, pos int64, err error) error {
 	if g.ReadFailed() {
 		r.ID.Logger(r.Dir.Log).Error("segment file cannot be read: check the disk, then restore the file from a backup or run kafka-gateway storage repair",
 			zap.String("file", g.Name), zap.Int64("byte", pos), storeerr.Field(err))
+	}
+	if segment.IsInvalidBatch(err) || errors.Is(err, io.EOF) {
+		err = fmt.Errorf("%w: %w", backend.ErrUnreadable, err)
 	}
 	return fmt.Errorf("%w: %s at byte %d: %w", backend.ErrStorage, g.Name, pos, err)
 }

@@ -131,9 +131,13 @@ func (r Reader) readBatches(at segment.Position, req backend.Read, checkCRC bool
 	return b[:end:end], err
 }
 
-// Available returns how many bytes there are to read from an offset on, up to limit.
+// Available returns how many bytes there are to read from an offset on, up to limit. If damage hides the offset's
+// position, it counts one batch header, and leaves the error to Read.
 func (r Reader) Available(offset, limit int64) (int64, backend.Bounds, error) {
 	at, bounds, err := r.seek(offset)
+	if errors.Is(err, backend.ErrUnreadable) {
+		return min(record.HeaderSize, max(limit, 0)), bounds, nil
+	}
 	if err != nil {
 		return 0, bounds, err
 	}

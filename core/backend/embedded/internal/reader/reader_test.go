@@ -202,6 +202,8 @@ func (f *fixture) requireReadFails(req backend.Read, cause error) {
 	got, err := f.read(req)
 	require.ErrorIs(f.t, err, backend.ErrStorage)
 	require.ErrorIs(f.t, err, cause)
+	damaged := errors.Is(cause, errLost) || errors.Is(cause, segment.ErrDamaged)
+	require.Equal(f.t, damaged, errors.Is(err, backend.ErrUnreadable), "consumers wait at damage, and get the error of a failing disk")
 	require.Empty(f.t, got)
 }
 
@@ -354,8 +356,9 @@ func TestLengthInAnInvalidHeaderIsNotUsed(t *testing.T) {
 	batches := pairs(t, 0, 2)
 	headerDamage["magic"](batches[1].Bytes)
 	f.add(0, batches...)
-	_, _, err := f.Available(2, 1000)
-	require.ErrorIs(t, err, errLost)
+	available, _, err := f.Available(2, 1000)
+	require.NoError(t, err)
+	require.EqualValues(t, record.HeaderSize, available)
 	f.CachePosition(f.segments[0].File, 2, batchSize)
 	f.requireReadFails(backend.Read{Offset: 2, MaxBytes: 1}, errLost)
 }
@@ -395,6 +398,7 @@ func TestTruncatedFileFailsTheRead(t *testing.T) {
 			f.CachePosition(f.segments[0].File, 2, batchSize)
 			_, err = f.read(backend.Read{Offset: 2, MaxBytes: maxBytes, AtLeastOne: true, Buf: slices.Clone(batches[1].Bytes)})
 			require.ErrorIs(t, err, backend.ErrStorage)
+			require.ErrorIs(t, err, backend.ErrUnreadable)
 		}
 	}
 }
