@@ -181,10 +181,10 @@ func TestListenerWithoutProtocolIsRefusedBesideAuthentication(t *testing.T) {
 		l, err := load("", nil, flags)
 		require.NoError(t, err, "commands that open no listener must work with %s", settings)
 		if key == "" {
-			require.NoError(t, l.checkOpenListeners(), settings)
+			require.NoError(t, l.checkOpenListeners(nil), settings)
 			continue
 		}
-		require.ErrorContains(t, l.checkOpenListeners(), `"`+key+`: PLAINTEXT"`, settings)
+		require.ErrorContains(t, l.checkOpenListeners(nil), `"`+key+`: PLAINTEXT"`, settings)
 	}
 }
 
@@ -192,9 +192,9 @@ func TestOpenListenerIsAdvisedAProtocolThatStarts(t *testing.T) {
 	t.Parallel()
 	l, err := load("", nil, map[string]string{"listen": "10.0.0.1:9092", "sasl.users_file": "users"})
 	require.NoError(t, err)
-	require.ErrorContains(t, l.checkOpenListeners(), `set "protocol: SASL_PLAINTEXT"`)
+	require.ErrorContains(t, l.checkOpenListeners(nil), `set "protocol: SASL_PLAINTEXT"`)
 	l.TLS.Certificate = "tls.crt"
-	require.ErrorContains(t, l.checkOpenListeners(), `set "protocol: SASL_SSL"`)
+	require.ErrorContains(t, l.checkOpenListeners(nil), `set "protocol: SASL_SSL"`)
 }
 
 func TestSuperUserThatNoCertificateCanBe(t *testing.T) {

@@ -24,7 +24,7 @@ func (p program) commands(ctx context.Context) *cobra.Command {
 	flags := newConfigFlags(p)
 	var exitWithStdin, check bool
 	serve := func(p program, l loaded, _ []string) error {
-		if err := l.checkOpenListeners(); err != nil {
+		if err := l.checkOpenListeners(p.environ); err != nil {
 			return err
 		}
 		if check {

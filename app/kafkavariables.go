@@ -55,14 +55,11 @@ func kafkaVariables(environ []string) (findings doctor.Report) {
 	var withoutReplacement []string
 	for _, variable := range slices.Sorted(slices.Values(environ)) {
 		name, _, _ := strings.Cut(variable, "=")
-		rest, found := strings.CutPrefix(name, "KAFKA_")
-		// Also skip the gateway's own variables, and those that Kubernetes sets for a Service.
-		if !found || strings.HasPrefix(name, config.EnvPrefix) || config.IsServiceVariable(variable) {
+		setting, found := kafkaSetting(variable)
+		if !found {
 			continue
 		}
-		// Bitnami's prefix KAFKA_CFG_ is used only for broker settings.
-		rest, hasCfgPrefix := strings.CutPrefix(rest, "CFG_")
-		setting := strings.ReplaceAll(strings.ToLower(rest), "_", ".")
+		hasCfgPrefix := strings.HasPrefix(name, "KAFKA_CFG_") // Bitnami uses it only for broker settings
 		if remedy := replacementOf(setting); remedy != "" {
 			findings = append(findings, doctor.Finding{Check: "configuration", Status: doctor.Warn, Text: name + " is a setting of Kafka, and is ignored", Remedy: remedy})
 		} else if hasCfgPrefix || brokerSetting.MatchString(setting) {
@@ -76,6 +73,17 @@ func kafkaVariables(environ []string) (findings doctor.Report) {
 		})
 	}
 	return findings
+}
+
+// kafkaSetting returns the setting that a NAME=VALUE pair would be to Kafka's images. It finds none in the gateway's own
+// variables, or in those that Kubernetes sets for a Service.
+func kafkaSetting(variable string) (setting string, found bool) {
+	name, _, _ := strings.Cut(variable, "=")
+	rest, found := strings.CutPrefix(name, "KAFKA_")
+	if !found || strings.HasPrefix(name, config.EnvPrefix) || config.IsServiceVariable(variable) {
+		return "", false
+	}
+	return strings.ReplaceAll(strings.ToLower(strings.TrimPrefix(rest, "CFG_")), "_", "."), true
 }
 
 // replacementOf returns advice on what to use instead of a broker setting, or "" if there is no
