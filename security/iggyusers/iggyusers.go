@@ -5,8 +5,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"sync"
 	"time"
 
+	"go.uber.org/zap"
 	"golang.org/x/sync/singleflight"
 	"golang.org/x/time/rate"
 
@@ -16,6 +18,7 @@ import (
 	"github.com/iggykafka/gateway/internal/util/backoff"
 	"github.com/iggykafka/gateway/internal/util/tasks"
 	"github.com/iggykafka/gateway/security/internal/passwordcache"
+	"github.com/iggykafka/gateway/security/internal/revocation"
 	"github.com/iggykafka/gateway/security/plain"
 )
 
@@ -35,11 +38,12 @@ const (
 	minRejectionTime = 250 * time.Millisecond
 )
 
-// Server checks passwords; *iggy.Store implements it. CheckPassword fails with
+// Server checks passwords and lists users; *iggy.Store implements it. CheckPassword fails with
 // iggy.ErrWrongPassword or iggy.ErrInactive. Any other error means that the
-// password could not be checked. It returns no later than when ctx is done.
+// password could not be checked. Both methods return no later than when ctx is done.
 type Server interface {
 	CheckPassword(ctx context.Context, user, password string) error
+	UserNames(ctx context.Context) ([]string, error)
 }
 
 // errBusy means that the limits on password checks are exhausted.
@@ -48,6 +52,9 @@ var errBusy = errors.New("too many password checks are waiting for the Iggy serv
 // Passwords implements plain.Passwords with the users of an Iggy server. It is
 // safe for concurrent use.
 type Passwords struct {
+	// Log gets a warning if deleted users cannot be noticed. Set it before the first login.
+	Log *zap.Logger
+
 	server Server
 	cfg    Config
 	cache  *passwordcache.Passwords[time.Time] // the value is the expiry time
@@ -59,12 +66,15 @@ type Passwords struct {
 	rate         *rate.Limiter
 	minRejection time.Duration // minRejectionTime, except in tests
 	work         *tasks.Group  // runs the checks, so that Close can cancel them
+
+	sessions revocation.Tracker
+	polling  sync.Once // starts pollUsers
 }
 
 // New returns a Passwords that checks passwords with server. The caller must close it.
 func New(server Server, cfg Config) *Passwords {
 	return &Passwords{
-		server: server, cfg: cfg, cache: passwordcache.New[time.Time](maxCached),
+		Log: zap.NewNop(), server: server, cfg: cfg, cache: passwordcache.New[time.Time](maxCached),
 		waiting: make(chan struct{}, maxWaiting+cfg.MaxLogins), inFlight: make(chan struct{}, cfg.MaxLogins),
 		rate:         rate.NewLimiter(rate.Limit(cfg.LoginRate), max(1, cfg.LoginRate)),
 		minRejection: minRejectionTime, work: tasks.New(),

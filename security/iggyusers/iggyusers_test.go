@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
+	"slices"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -57,6 +59,12 @@ func (f *fake) CheckPassword(ctx context.Context, user, password string) error {
 		return iggy.ErrWrongPassword
 	}
 	return nil
+}
+
+func (f *fake) UserNames(context.Context) ([]string, error) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return slices.Collect(maps.Keys(f.passwords)), f.err
 }
 
 func (f *fake) set(change func()) {

@@ -1,9 +1,11 @@
 package iggyusers
 
 import (
+	"cmp"
 	"errors"
 
 	"go.uber.org/fx"
+	"go.uber.org/zap"
 
 	"github.com/iggykafka/gateway/core/backend/iggy"
 	"github.com/iggykafka/gateway/security/authorizer"
@@ -22,6 +24,7 @@ type params struct {
 	fx.In
 	Config        Config            `optional:"true"`
 	Authorization authorizer.Config `optional:"true"`
+	Log           *zap.Logger       `optional:"true"`
 	Lifecycle     fx.Lifecycle
 	Store         *iggy.Store `optional:"true"`
 }
@@ -37,6 +40,7 @@ func provide(p params) plain.Out {
 				p.Config = DefaultConfig()
 			}
 			passwords := New(p.Store, p.Config)
+			passwords.Log = cmp.Or(p.Log, passwords.Log).Named("sasl")
 			p.Lifecycle.Append(fx.StopHook(passwords.Close))
 			return passwords, nil
 		},
