@@ -34,6 +34,9 @@ func (p program) preflight(l loaded) error {
 	if err := errors.Join(problems...); err != nil {
 		return l.cause(err)
 	}
+	for _, f := range l.registryWarnings() {
+		fmt.Fprintf(p.err, "kafka-gateway: warning: %s; %s\n", f.Text, f.Remedy)
+	}
 	_, err := fmt.Fprintln(p.out, "The configuration is valid.")
 	return err
 }
