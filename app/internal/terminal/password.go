@@ -8,9 +8,10 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"strings"
 
 	"golang.org/x/term"
+
+	"github.com/iggykafka/gateway/internal/util/smallfile"
 )
 
 // maxPassword is the maximum length of a password, in bytes.
@@ -58,13 +59,15 @@ func ReadPassword(ctx context.Context, in io.Reader, prompts io.Writer) (string,
 	}
 }
 
+// firstLine decodes its input as the commands decode a password file, so that one file gives both the same password.
 func firstLine(from io.Reader) (string, error) {
 	// Read enough for a CRLF and one more byte, so that the caller can detect an overlong password.
-	line, err := bufio.NewReader(io.LimitReader(from, maxPassword+3)).ReadString('\n')
-	if errors.Is(err, io.EOF) {
-		err = nil
+	lines := bufio.NewScanner(io.LimitReader(smallfile.TextReader(from), maxPassword+3))
+	lines.Split(smallfile.ScanLines)
+	if !lines.Scan() {
+		return "", lines.Err()
 	}
-	return strings.TrimSuffix(strings.TrimSuffix(line, "\n"), "\r"), err
+	return lines.Text(), nil
 }
 
 func askTwice(fd int, prompts io.Writer) (string, error) {
