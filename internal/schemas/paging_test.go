@@ -52,16 +52,17 @@ func TestListsAreReadToTheirEnd(t *testing.T) {
 	require.Equal(t, [][]int{{1, 2, 3}, {1, 2, 3}}, [][]int{all, live})
 }
 
-func TestACopyFailsIfTheListMayBeCut(t *testing.T) {
+func TestACopyReportsThatTheListMayBeCut(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct {
-		count       int
-		pages, fail bool
-	}{{1020, false, true}, {1000, true, false}, {20, false, false}} {
+		count             int
+		pages, fail, note bool
+	}{{1020, false, true, false}, {1000, true, false, false}, {999, false, false, true}, {20, false, false, true}} {
 		var copying copier
 		_, err := copying.readSource(t.Context(), listingRegistry(t, c.count, c.pages))
 		require.NoError(t, err)
 		require.Equal(t, c.fail, strings.Contains(fmt.Sprint(copying.report.Failures), "apicurio.ccompat.max-subjects"), c)
+		require.Equal(t, c.note, strings.Contains(fmt.Sprint(copying.report.Notes), "may be incomplete"), c)
 	}
 }
 
