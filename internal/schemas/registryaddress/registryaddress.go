@@ -39,7 +39,7 @@ func (s Source) Answer(req *kmsg.DescribeClusterRequest, resp *kmsg.DescribeClus
 }
 
 // ErrNone means that the broker has no registry, or is of a release that does not name it.
-var ErrNone = errors.New("the cluster names no built-in schema registry")
+var ErrNone = errors.New("the cluster names no built-in schema registry; a gateway has one only if registry.listen is set")
 
 // Ask returns the URL of a broker's registry, and the value of Header to expect there. host is the name under which the
 // client reaches the broker. The URL always has that host, and takes only its scheme and port from the broker.
