@@ -16,6 +16,9 @@ import (
 // free ones.
 const sparePlaceholders = 32
 
+// otherStreams is how many streams others may create before the gateway has created its own.
+const otherStreams = 4
+
 // OccupyGrantedIDs prepares for the creation of the named streams, and does nothing if they exist.
 //
 // Iggy keeps the permissions on a deleted stream, and gives its ID to a later one. So empty placeholder streams take the
@@ -25,7 +28,7 @@ func OccupyGrantedIDs(ctx context.Context, server driver.Driver, log *zap.Logger
 	for _, name := range streams {
 		_, err := server.Stream(ctx, name)
 		if driver.IsMissing(err) {
-			err = occupyGrantedIDs(ctx, server, log)
+			err = occupyGrantedIDs(ctx, server, log, len(streams))
 			if driver.Code(err) == ierror.UnauthorizedCode {
 				log.Warn("a new stream may inherit the permissions on a deleted one; give the gateway's Iggy user the permissions read_users and manage_streams",
 					zap.String("stream", name))
@@ -40,7 +43,7 @@ func OccupyGrantedIDs(ctx context.Context, server driver.Driver, log *zap.Logger
 	return nil
 }
 
-func occupyGrantedIDs(ctx context.Context, server driver.Driver, log *zap.Logger) error {
+func occupyGrantedIDs(ctx context.Context, server driver.Driver, log *zap.Logger, newStreams int) error {
 	free, err := GrantedStreams(ctx, server)
 	if err != nil || len(free) == 0 {
 		return err
@@ -49,6 +52,7 @@ func occupyGrantedIDs(ctx context.Context, server driver.Driver, log *zap.Logger
 	if err != nil {
 		return err
 	}
+	used := map[uint32]bool{}
 	for _, name := range existing {
 		stream, err := server.Stream(ctx, name)
 		if driver.IsMissing(err) {
@@ -57,6 +61,10 @@ func occupyGrantedIDs(ctx context.Context, server driver.Driver, log *zap.Logger
 			return err
 		}
 		delete(free, stream.Id)
+		used[stream.Id] = true
+	}
+	if server.Capabilities().LowestStreamID {
+		dropDistant(free, used, newStreams+otherStreams)
 	}
 	// The limit includes the existing streams, because some of them may be placeholders.
 	for n := range len(existing) + len(free) + sparePlaceholders {
@@ -74,4 +82,15 @@ func occupyGrantedIDs(ctx context.Context, server driver.Driver, log *zap.Logger
 			zap.Strings("users", slices.Compact(slices.Sorted(maps.Values(free)))))
 	}
 	return nil
+}
+
+// dropDistant removes the granted IDs that none of the next count streams can get, if each gets the lowest free ID.
+func dropDistant(granted map[uint32]string, used map[uint32]bool, count int) {
+	var end uint32
+	for ; count > 0; end++ {
+		if _, isGranted := granted[end]; !isGranted && !used[end] {
+			count--
+		}
+	}
+	maps.DeleteFunc(granted, func(id uint32, _ string) bool { return id >= end })
 }

@@ -2,6 +2,7 @@ package catalog
 
 import (
 	"context"
+	"fmt"
 	"slices"
 	"testing"
 
@@ -14,11 +15,15 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
 )
 
-// grantingServer has one user, with permissions on the stream IDs 1 and 2. A stream's ID is its index.
+// grantingServer has one user, with permissions on the stream IDs 1, 2 and 1000. A stream's ID is its index.
 type grantingServer struct {
 	driver.Driver
 	streams  []string
 	usersErr error
+}
+
+func (*grantingServer) Capabilities() driver.Capabilities {
+	return driver.Capabilities{LowestStreamID: true}
 }
 
 func (s *grantingServer) UserNames(context.Context) ([]string, error) {
@@ -26,7 +31,7 @@ func (s *grantingServer) UserNames(context.Context) ([]string, error) {
 }
 
 func (*grantingServer) User(context.Context, string) (iggcon.UserInfoDetails, error) {
-	return iggcon.UserInfoDetails{Permissions: &iggcon.Permissions{Streams: map[int]*iggcon.StreamPermissions{1: {}, 2: {}}}}, nil
+	return iggcon.UserInfoDetails{Permissions: &iggcon.Permissions{Streams: map[int]*iggcon.StreamPermissions{1: {}, 2: {}, 1000: {}}}}, nil
 }
 
 func (s *grantingServer) StreamNames(context.Context) ([]string, error) { return s.streams, nil }
@@ -59,7 +64,13 @@ func TestOccupyGrantedIDs(t *testing.T) {
 		occupy("old", "new")
 		require.Equal(t, []string{"old", "kafka-gateway-placeholder-0", "kafka-gateway-placeholder-1"}, server.streams)
 	}
-	require.Zero(t, warnings.Len())
+	require.Zero(t, warnings.Len(), "no new stream can get the ID 1000")
+
+	for len(server.streams) < 999 {
+		server.streams = append(server.streams, fmt.Sprint("stream-", len(server.streams)))
+	}
+	occupy("new")
+	require.Len(t, server.streams, 1001, "now one can")
 
 	server.usersErr = ierror.ErrUnauthorized
 	occupy("new")

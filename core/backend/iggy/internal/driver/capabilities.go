@@ -48,6 +48,8 @@ type Capabilities struct {
 	StagedCreation bool
 	// BackgroundPartitions is true if the server builds and removes partitions after it has responded.
 	BackgroundPartitions bool
+	// LowestStreamID is true if a new stream gets the lowest free ID. Otherwise it may get any free ID.
+	LowestStreamID bool
 
 	Cluster      Cluster
 	Barrier      Barrier

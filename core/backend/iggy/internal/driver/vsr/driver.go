@@ -118,7 +118,7 @@ const pollBytes = 4 << 20
 
 // Capabilities implements driver.Driver.
 func (d *Driver) Capabilities() driver.Capabilities {
-	caps := driver.Capabilities{Layout: codec.Layout{}, PollBytes: pollBytes, TopicDurability: true, SparseOffsets: true, Segments: d, Cache: d}
+	caps := driver.Capabilities{Layout: codec.Layout{}, PollBytes: pollBytes, TopicDurability: true, SparseOffsets: true, LowestStreamID: true, Segments: d, Cache: d}
 	if d.nodes.Replicated() {
 		caps.StaleReads, caps.LateWrites, caps.Barrier, caps.Cluster = true, true, d, d.nodes
 	}
