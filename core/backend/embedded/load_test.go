@@ -132,6 +132,23 @@ func TestStartFailsIfADirectoryCannotBeSynced(t *testing.T) {
 	})
 }
 
+func TestParentOfANewStoreMayHaveNoSync(t *testing.T) {
+	t.Parallel()
+	for _, errno := range []syscall.Errno{syscall.EINVAL, syscall.EROFS, syscall.ENOTSUP} {
+		onVolume(t, errno.Error(), false, func(t *testing.T, v *volumeBox) {
+			v.disk = simdisk.New(1)
+			v.halt()
+			v.inject(func(op errorfs.Op) error {
+				if op.Kind == errorfs.OpFileSync && op.Path == "/" {
+					return errno
+				}
+				return nil
+			})
+			require.NoError(t, v.tryAndClose())
+		})
+	}
+}
+
 func TestSyncThatFailsDuringRecoveryIsRemembered(t *testing.T) {
 	t.Parallel()
 	onVolume(t, "flush.messages", false, func(t *testing.T, v *volumeBox) {

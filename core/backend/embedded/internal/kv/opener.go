@@ -7,6 +7,7 @@ import (
 	"io/fs"
 	"slices"
 	"strings"
+	"syscall"
 
 	"github.com/cockroachdb/pebble/v2"
 	"go.uber.org/zap"
@@ -73,7 +74,7 @@ func (o Opener) initialize(m *DB) error {
 	}
 	// The directories themselves must survive a power failure.
 	err := o.Dir.FS.SyncDir(o.Dir.Join(".."))
-	if errors.Is(err, fs.ErrPermission) { // a sync needs the permission to read, which the store otherwise does not
+	if parentNeedsNoSync(err) {
 		err = nil
 	}
 	err = errors.Join(err, o.Dir.FS.SyncDir(o.Dir.Path))
@@ -84,6 +85,13 @@ func (o Opener) initialize(m *DB) error {
 		return o.Dir.Unusable(err)
 	}
 	return nil
+}
+
+// parentNeedsNoSync reports whether a failed sync of the directory above the store is harmless. A sync needs the
+// permission to read, which the store otherwise does not. The parent of a mount point may also be on a file system that
+// is read-only or has no syncs, such as squashfs.
+func parentNeedsNoSync(err error) bool {
+	return errors.Is(err, fs.ErrPermission) || errors.Is(err, syscall.EINVAL) || errors.Is(err, syscall.EROFS) || errors.Is(err, errors.ErrUnsupported)
 }
 
 // Check returns an error if the metadata is damaged, lost or in a newer format. It changes
