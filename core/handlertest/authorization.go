@@ -23,8 +23,8 @@ type authorization struct {
 // countFiles returns how many files there are in a directory of scenarios.
 func countFiles(t *testing.T, dir string) (n int) {
 	t.Helper()
-	require.NoError(t, fs.WalkDir(os.DirFS(dir), ".", func(_ string, entry fs.DirEntry, err error) error {
-		if err == nil && !entry.IsDir() {
+	require.NoError(t, fs.WalkDir(os.DirFS(dir), ".", func(path string, entry fs.DirEntry, err error) error {
+		if err == nil && !entry.IsDir() && !isFailingInput(path) {
 			n++
 		}
 		return err

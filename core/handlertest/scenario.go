@@ -3,6 +3,7 @@ package handlertest
 import (
 	"context"
 	"fmt"
+	"path/filepath"
 	"strings"
 	"testing"
 
@@ -58,6 +59,9 @@ func Scenarios(t *testing.T, dir string, open func(t *testing.T) Env) {
 	open = withFrame(open)
 	checks := &authorization{files: countFiles(t, dir)}
 	datadriven.Walk(t, dir, func(t *testing.T, path string) {
+		if isFailingInput(strings.TrimPrefix(path, filepath.Clean(dir)+string(filepath.Separator))) {
+			return
+		}
 		env := open(t)
 		datadriven.RunTest(t, path, func(t *testing.T, d *datadriven.TestData) string {
 			out := ""
@@ -78,6 +82,13 @@ func Scenarios(t *testing.T, dir string, open func(t *testing.T) Env) {
 	if dir == "testdata" {
 		checks.conform(t, open)
 	}
+}
+
+// isFailingInput reports whether a path within a directory of scenarios is where rapid or Go's fuzzer saves the inputs
+// that have failed.
+func isFailingInput(path string) bool {
+	folder, _, inFolder := strings.Cut(filepath.ToSlash(path), "/")
+	return inFolder && (folder == "rapid" || folder == "fuzz")
 }
 
 // withFrame wraps open so that a MaxFrame of 0 becomes 100 MiB.
