@@ -1,7 +1,10 @@
 package scripts
 
 import (
+	"os"
+	"os/signal"
 	"runtime"
+	"syscall"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -10,6 +13,10 @@ import (
 const serviceScript = "deploy/debian/service"
 
 func TestReloadSignalsOnlyAGatewayThatReports(t *testing.T) {
+	// Under nohup, the shell would inherit an ignored SIGHUP, which it cannot trap. It inherits no handler.
+	hangups := make(chan os.Signal, 1)
+	signal.Notify(hangups, syscall.SIGHUP)
+	defer signal.Stop(hangups)
 	c := newCheckout(t, serviceScript)
 	c.fake("systemctl", `echo "$STATUS"`)
 	const reload = `trap 'echo got SIGHUP' HUP; MAINPID=$$ ` + serviceScript + " reload kafka-gateway; :"
