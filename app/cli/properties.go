@@ -289,9 +289,9 @@ func (p clientProperties) storeError(name string, err error) error {
 	case err == nil:
 		return nil
 	case errors.Is(err, keystore.ErrPassword):
-		err = fmt.Errorf("%w; check %s.password", err, name)
+		err = fmt.Errorf("%w; %s", err, p.passwordHint(name+".password"))
 	case errors.Is(err, keystore.ErrKeyPassword):
-		err = fmt.Errorf("%w; check ssl.key.password", err)
+		err = fmt.Errorf("%w; %s", err, p.passwordHint("ssl.key.password"))
 	}
 	return fmt.Errorf("%s.location: %s %w", name, p[name+".location"], err)
 }
@@ -316,4 +316,12 @@ func skipHostnameCheck(c *tls.Config) {
 		_, err := state.PeerCertificates[0].Verify(opts)
 		return err
 	}
+}
+
+// passwordHint returns the advice for a property whose password a store has rejected.
+func (p clientProperties) passwordHint(property string) string {
+	if configProvider.MatchString(p[property]) {
+		return property + " " + refersToProvider + "; write the password itself"
+	}
+	return "check " + property
 }

@@ -45,12 +45,14 @@ func misreadHint(content []byte, option, value, flag string) string {
 	backslash := regexp.MustCompile(`(?m)^\s*sasl\.` + option + `\b.*\\`)
 	switch {
 	case configProvider.MatchString(value):
-		return fmt.Sprintf("the %s in --command-config refers to a config provider, as in ${env:NAME}, which is not expanded; use %s", option, flag)
+		return fmt.Sprintf("the %s in --command-config %s; use %s", option, refersToProvider, flag)
 	case backslash.Match(smallfile.WithLF(content)):
 		return fmt.Sprintf("sasl.%s in --command-config has a backslash, which is read as an escape, as in Java and unlike in kcat; use %s", option, flag)
 	}
 	return ""
 }
+
+const refersToProvider = "refers to a config provider, as in ${env:NAME}, which is not expanded"
 
 var (
 	configProvider = regexp.MustCompile(`\$\{[^}]+:[^}]+\}`)

@@ -48,6 +48,8 @@ func TestJavaStores(t *testing.T) {
 		"--ca " + trustJKS + " --cert " + g.client.Certificate + " --key " + g.client.Key: "",
 		properties(trustJKS, "wrong", "own"):                                              trustJKS + " needs another password, or is damaged; check ssl.truststore.password",
 		properties(trustP12, "trust", "wrong"):                                            keys + " needs another password, or is damaged; check ssl.keystore.password",
+		properties(trustJKS, "${env:TRUST}", "own"):                                       "ssl.truststore.password refers to a config provider",
+		properties(trustP12, "trust", "${env:OWN}"):                                       "ssl.keystore.password refers to a config provider",
 		"--ca " + trustP12:                                                                "needs a password; set ssl.truststore.location",
 		"--cert " + keys:                                                                  "is a keystore, not PEM; set ssl.keystore.location",
 	} {
