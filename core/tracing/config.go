@@ -29,6 +29,8 @@ func (c Config) Validate() error {
 		switch {
 		case err != nil || u.Opaque != "": // do not quote the value, which may hold a password
 			errs = append(errs, fmt.Errorf("tracing.endpoint: is not a URL; %s", remedy))
+		case u.RawQuery != "": // the exporter cannot send it, and it may hold a token
+			errs = append(errs, errors.New("tracing.endpoint: has a query, which cannot be sent; remove it, and give a token in OTEL_EXPORTER_OTLP_HEADERS"))
 		case u.Host == "" || u.Scheme != "http" && u.Scheme != "https":
 			errs = append(errs, fmt.Errorf("tracing.endpoint: %q is not an HTTP URL; %s", u.Redacted(), remedy))
 		}

@@ -27,3 +27,9 @@ func TestCredentialsOfTheEndpointAreSent(t *testing.T) {
 	require.NoError(t, exporter.provider.ForceFlush(t.Context()))
 	require.Equal(t, []string{"alice", "p@ss", "a b"}, <-got)
 }
+
+func TestQueryOfTheEndpointIsRefused(t *testing.T) {
+	err := Config{Endpoint: "https://collector/v1/traces?key=secret"}.Validate()
+	require.ErrorContains(t, err, "tracing.endpoint: has a query")
+	require.NotContains(t, err.Error(), "secret")
+}

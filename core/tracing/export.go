@@ -47,9 +47,6 @@ func NewExporter(c Config, log *zap.Logger) (*Exporter, error) {
 	if endpoint.User != nil {
 		opts = append(opts, otlptracehttp.WithHeaders(headersWith(endpoint.User)))
 	}
-	if endpoint.RawQuery != "" {
-		log.Warn("the query of tracing.endpoint is not sent; give a token in OTEL_EXPORTER_OTLP_HEADERS")
-	}
 	client, err := otlptracehttp.New(context.Background(), opts...)
 	if err != nil {
 		return nil, err
