@@ -38,19 +38,14 @@ func (p *actionPage) Question() *lossQuestion {
 }
 
 // cleanupConfigs has the configs by which a topic loses records.
-type cleanupConfigs struct {
-	policy, age, size configRow
-	// fromAppend is set if the age counts from a record's append, and not from its timestamp.
-	fromAppend bool
-}
+type cleanupConfigs struct{ policy, age, size configRow }
 
 func (ta topicActions) cleanupOf(t backend.Topic) cleanupConfigs {
 	rows := map[string]configRow{}
 	for _, row := range configsOf(ta.catalog, t).all() {
 		rows[row.Name] = row
 	}
-	age := rows["retention.ms"]
-	return cleanupConfigs{policy: rows["cleanup.policy"], age: age, size: rows["retention.bytes"], fromAppend: recordage.FromAppend(ta.store, age.origin)}
+	return cleanupConfigs{policy: rows["cleanup.policy"], age: rows["retention.ms"], size: rows["retention.bytes"]}
 }
 
 func (c cleanupConfigs) compacts() bool { return strings.Contains(c.policy.Value, "compact") }
@@ -94,14 +89,17 @@ func (ta topicActions) askAboutLoss(ctx context.Context, p *actionPage, changes 
 		}
 	}
 	age, limited := after.limit(after.age)
-	turnsToTimestamps := before.fromAppend && !after.fromAppend // then even a longer retention can delete records
-	if old, wasLimited := before.limit(before.age); limited && (!wasLimited || age < old || turnsToTimestamps) {
+	if old, wasLimited := before.limit(before.age); limited && (!wasLimited || age < old) {
 		deletes, err := ta.hasRecordsBefore(ctx, p.Topic, time.Now().Add(expiringSoon).UnixMilli()-age)
+		_, onIggy := backend.As[backend.TopicFormats](ta.store) // Iggy counts from a record's append
 		what := "its records whose timestamps are older than that"
-		if after.fromAppend {
+		switch {
+		case onIggy:
 			what = "its records that were written longer ago than that"
+		case recordage.KeepsForAWeek(age):
+			what += ", once they have been stored for a week"
 		}
-		if after.fromAppend && deletes && age > expiringSoon.Milliseconds() {
+		if onIggy && deletes && age > expiringSoon.Milliseconds() {
 			err = errAppendTimeUnknown
 		}
 		check(after.age, what, deletes, err)

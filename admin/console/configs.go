@@ -24,7 +24,6 @@ type configRow struct {
 	Own                                bool   // set on the topic
 	IfEmpty                            string // what an empty field of a form stands for
 	kind                               kmsg.ConfigType
-	origin                             kmsg.ConfigSource
 }
 
 var configColumns = columns[configRow]{
@@ -46,7 +45,7 @@ func configsOf(catalog *topicconfig.Catalog, t backend.Topic) (configs topicConf
 	for _, e := range entries {
 		row := configRow{
 			Name: e.Name, Value: e.Value, Source: source(e.Source), Documentation: e.Documentation,
-			Own: e.Source == kmsg.ConfigSourceDynamicTopicConfig, kind: e.Type, origin: e.Source,
+			Own: e.Source == kmsg.ConfigSourceDynamicTopicConfig, kind: e.Type,
 		}
 		if d, _ := catalog.Lookup(e.Name); d.Effective || row.Own {
 			configs.Effective = append(configs.Effective, row)

@@ -22,25 +22,19 @@ type configResource struct {
 }
 
 // describe returns all configs of the resource.
-func (resource configResource) describe(ctx context.Context, admin adminClient) ([]kmsg.DescribeConfigsResponseResourceConfig, error) {
-	result, err := resource.describeWithTags(ctx, admin, kmsg.Tags{})
-	return result.Configs, err
-}
-
-// describeWithTags sends tagged fields with the resource, and returns its whole result.
-func (resource configResource) describeWithTags(ctx context.Context, admin adminClient, tags kmsg.Tags) (result kmsg.DescribeConfigsResponseResource, _ error) {
-	req := kmsg.DescribeConfigsRequest{Resources: []kmsg.DescribeConfigsRequestResource{{ResourceType: resource.kind, ResourceName: resource.name, UnknownTags: tags}}}
+func (resource configResource) describe(ctx context.Context, admin adminClient) (configs []kmsg.DescribeConfigsResponseResourceConfig, _ error) {
+	req := kmsg.DescribeConfigsRequest{Resources: []kmsg.DescribeConfigsRequestResource{{ResourceType: resource.kind, ResourceName: resource.name}}}
 	resp, err := req.RequestWith(ctx, admin.kgoClient)
 	if err != nil {
-		return result, err
+		return nil, err
 	}
 	for _, r := range resp.Resources {
 		if err := kerr.ErrorForCode(r.ErrorCode); err != nil {
-			return result, addNamesIfDenied(withMessage(err, orEmpty(r.ErrorMessage)), resource.label)
+			return nil, addNamesIfDenied(withMessage(err, orEmpty(r.ErrorMessage)), resource.label)
 		}
-		result = r
+		configs = append(configs, r.Configs...)
 	}
-	return result, nil
+	return configs, nil
 }
 
 // configTarget is a function that returns the resource that a command's arguments name.

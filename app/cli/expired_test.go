@@ -34,24 +34,30 @@ func TestProduceWarnsOfExpiredRecords(t *testing.T) {
 
 func TestProduceWarnsOfADefaultRetentionOnlyOnKafka(t *testing.T) {
 	t.Parallel()
-	ignoresTags := plugin.New("kafka", plugin.Around(func(
-		ctx context.Context, _ handler.Call, req *kmsg.DescribeConfigsRequest, next plugin.Next[*kmsg.DescribeConfigsResponse],
+	hasKafkasTraits := plugin.New("kafka", plugin.Around(func(
+		ctx context.Context, _ handler.Call, _ *kmsg.DescribeConfigsRequest, next plugin.Next[*kmsg.DescribeConfigsResponse],
 	) (*kmsg.DescribeConfigsResponse, error) {
-		req.Resources[0].UnknownTags = kmsg.Tags{}
-		return next(ctx)
+		resp, err := next(ctx)
+		if err == nil {
+			first := &resp.Resources[0]
+			first.Configs = append(first.Configs, kmsg.DescribeConfigsResponseResourceConfig{Name: "num.network.threads", Value: new("3")})
+		}
+		return resp, err
 	}))
 	warnings := func(addr string) string {
 		text, err := produce(t, `{"value":"v","timestamp":1600000000000}`, "t -f json -b "+addr)
 		require.NoError(t, err)
 		return text
 	}
-	gateway, kafka := gatewaytest.Start(t), gatewaytest.Start(t, ignoresTags)
+	gateway, kafka := gatewaytest.Start(t), gatewaytest.Start(t, hasKafkasTraits)
 	mustExecute(t, "topics create t -b "+gateway)
 	mustExecute(t, "topics create t -b "+kafka)
 	require.Empty(t, warnings(gateway))
 	require.Contains(t, warnings(kafka), "may be deleted soon")
 	mustExecute(t, "cluster alter --set log.retention.ms=604800000 -b "+gateway)
-	require.Contains(t, warnings(gateway), "may be deleted soon")
+	require.Empty(t, warnings(gateway))
+	mustExecute(t, "topics alter t --set retention.ms=30d -b "+gateway)
+	require.Contains(t, warnings(gateway), "may be deleted in a week")
 }
 
 func TestProduceRefusesLinesWithoutALineEndInTheFormat(t *testing.T) {

@@ -8,37 +8,51 @@ import (
 	"io"
 	"math"
 	"slices"
-	"strconv"
 
-	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/iggykafka/gateway/internal/replication/engine/cluster"
 )
 
-// This file finds "stopped" groups, which have committed offsets but no members. A gateway with the
-// memory coordinator (groups.coordinator: memory) deletes such groups, so ListGroups omits them.
-// Their offsets remain, so their names can still be read from the __consumer_offsets topic.
+// This file finds "stopped" groups, which have committed offsets but no members. ListGroups omits all of them on a
+// gateway with the memory coordinator (groups.coordinator: memory), and the longest-unused ones on a gateway that is
+// near its limits on groups. Their offsets remain, so their names can still be read from the __consumer_offsets topic.
 
 const (
 	stoppedGroupsNote = "stopped groups are not listed, because groups.coordinator is memory; groups describe --all shows their offsets"
 	offsetsTopic      = "__consumer_offsets"
 )
 
-// usesMemoryCoordinator reports whether the cluster is a gateway with the memory coordinator. That
-// coordinator never expires offsets, so the gateway then reports offsets.retention.minutes as
-// math.MaxInt32.
-func usesMemoryCoordinator(ctx context.Context, admin adminClient) (bool, error) {
+// firstBrokerConfigs returns the ID and the configs of one of the cluster's brokers.
+func firstBrokerConfigs(ctx context.Context, admin adminClient) (id int32, _ cluster.Configs, _ error) {
 	brokers, err := admin.ListBrokers(ctx)
 	if err != nil || len(brokers) == 0 {
-		return false, err
+		return 0, nil, err
 	}
-	described, err := admin.DescribeBrokerConfigs(ctx, brokers[0].NodeID)
+	id = brokers[0].NodeID
+	described, err := admin.DescribeBrokerConfigs(ctx, id)
 	if err != nil || len(described) != 1 {
-		return false, err
+		return id, nil, err
 	}
-	return slices.ContainsFunc(described[0].Configs, func(c kadm.Config) bool {
-		return c.Key == "offsets.retention.minutes" && c.MaybeValue() == strconv.Itoa(math.MaxInt32)
-	}), described[0].Err
+	configs := cluster.Configs{}
+	for _, c := range described[0].Configs {
+		configs[c.Key] = c.MaybeValue()
+	}
+	return id, configs, described[0].Err
+}
+
+// usesMemoryCoordinator reports whether the cluster is a gateway with the memory coordinator.
+func usesMemoryCoordinator(ctx context.Context, admin adminClient) (bool, error) {
+	_, configs, err := firstBrokerConfigs(ctx, admin)
+	return ofMemoryCoordinator(configs), err
+}
+
+// ofMemoryCoordinator reports whether a broker's configs are those of a gateway with the memory coordinator. That
+// coordinator never expires offsets, so the gateway then reports offsets.retention.minutes as math.MaxInt32.
+func ofMemoryCoordinator(configs cluster.Configs) bool {
+	return configs.Int("offsets.retention.minutes") == math.MaxInt32
 }
 
 // describeAllGroups implements "groups describe --all". It describes the listed groups and the
@@ -49,15 +63,23 @@ func (o *options) describeAllGroups(ctx context.Context, admin adminClient) (res
 		return nil, err
 	}
 	var stopped []string
-	inMemory, configErr := usesMemoryCoordinator(ctx, admin)
-	if inMemory {
-		if stopped, err = o.groupsWithOffsets(ctx, admin); err != nil {
-			err = fmt.Errorf("stopped groups are missing, because %s cannot be read: %w", offsetsTopic, simplifyError(err))
-		}
+	var note string
+	_, configs, configErr := firstBrokerConfigs(ctx, admin)
+	if configErr != nil {
+		note = "stopped groups can be missing if the cluster is a gateway; finding that out needs DESCRIBE_CONFIGS on the cluster"
+	} else if configs.AreOfGateway() {
+		stopped, err = o.groupsWithOffsets(ctx, admin)
+	}
+	switch {
+	case err == nil:
+	case errors.Is(err, kerr.TopicAuthorizationFailed) && !ofMemoryCoordinator(configs): // the list is usually complete
+		note, err = "stopped groups that have left the gateway's memory are missing; finding them needs READ on "+offsetsTopic, nil
+	default:
+		err = fmt.Errorf("stopped groups are missing, because %s cannot be read: %w", offsetsTopic, simplifyError(err))
 	}
 	found, failures := describeGroups(ctx, admin, slices.Compact(slices.Sorted(slices.Values(append(stopped, listed.Groups()...)))))
-	if found != nil && configErr != nil {
-		found = resultWithNote{found, "stopped groups are missing if groups.coordinator is memory; finding that out needs DESCRIBE_CONFIGS on the cluster"}
+	if found != nil && note != "" {
+		found = resultWithNote{found, note}
 	}
 	return found, errors.Join(failures, err)
 }

@@ -169,7 +169,6 @@ func (c *Catalog) resolve(overrides map[string]string) Config {
 		DeleteRetentionMs:    c.number(overrides, "delete.retention.ms"),
 		MinCompactionLagMs:   c.number(overrides, minCompactionLag),
 		MaxCompactionLagMs:   c.number(overrides, maxCompactionLag),
-		DefaultRetention:     !c.chosen(overrides, "retention.ms"),
 		MinCleanableRatio:    ratio,
 		FlushMessages:        flushMessages,
 		FlushMs:              flushMs,
@@ -195,13 +194,6 @@ func (c *Catalog) flush(overrides map[string]string) (messages, ms int64) {
 		ms = 0
 	}
 	return messages, ms
-}
-
-// chosen reports whether the topic, a broker config or the gateway's configuration sets a config, even to its default.
-func (c *Catalog) chosen(overrides map[string]string, name string) bool {
-	d := c.byName[name]
-	s, overridden := overrides[name]
-	return overridden && c.Validate(name, s) == nil || d.Set || len(d.dynamic) > 0
 }
 
 // value returns the parsed value of a config: the override's, or the default.

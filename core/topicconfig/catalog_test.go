@@ -118,13 +118,13 @@ func TestResolve(t *testing.T) {
 		Delete: true, RetentionMs: 604800000, RetentionBytes: -1, MaxMessageBytes: 1048588,
 		MaxDecompressedBytes: 2147483639, TimestampAfterMaxMs: 3600000,
 		TimestampBeforeMaxMs: 1<<63 - 1, SegmentBytes: 1 << 30, SegmentMs: 604800000,
-		DeleteRetentionMs: 86400000, MaxCompactionLagMs: 1<<63 - 1, MinCleanableRatio: 0.5, DefaultRetention: true,
+		DeleteRetentionMs: 86400000, MaxCompactionLagMs: 1<<63 - 1, MinCleanableRatio: 0.5,
 	}
 	require.Equal(t, plain, c.Resolve(nil))
 	require.Equal(t, plain, c.Resolve(map[string]string{}))
 
 	all := plain
-	all.Delete, all.Compact, all.LogAppendTime, all.DefaultRetention = false, true, true, false
+	all.Delete, all.Compact, all.LogAppendTime = false, true, true
 	all.RetentionMs, all.RetentionBytes, all.MaxMessageBytes, all.MaxDecompressedBytes = -1, 7, 8, 9
 	all.TimestampAfterMaxMs, all.TimestampBeforeMaxMs, all.SegmentBytes, all.SegmentMs = 1, 2, 1048576, 3
 	all.DeleteRetentionMs, all.MinCompactionLagMs, all.MaxCompactionLagMs, all.MinCleanableRatio = 4, 5, 6, 0.25
@@ -143,15 +143,24 @@ func TestResolve(t *testing.T) {
 	require.False(t, none.Compact)
 }
 
-func TestRetentionOfSevenDaysIsAChoice(t *testing.T) {
+func TestSettingAShownDefaultChangesNothing(t *testing.T) {
 	t.Parallel()
-	const week = "604800000"
-	require.False(t, catalog(t, nil).Resolve(map[string]string{"retention.ms": week}).DefaultRetention)
-	require.False(t, catalog(t, map[string]string{"retention.ms": week}).Resolve(nil).DefaultRetention)
-	dynamic, err := catalog(t, nil).With(Defaults{Cluster: map[string]string{"log.retention.ms": week}})
-	require.NoError(t, err)
-	require.False(t, dynamic.Resolve(nil).DefaultRetention)
-	require.True(t, catalog(t, nil).Resolve(map[string]string{"segment.ms": week}).DefaultRetention)
+	plain := catalog(t, nil)
+	want := plain.Resolve(nil)
+	for _, e := range plain.Entries(nil) {
+		shown := map[string]string{e.Name: e.Value}
+		require.NoError(t, plain.ValidateAll(shown), e.Name)
+		require.Equal(t, want, plain.Resolve(shown), "%s on a topic", e.Name)
+		require.Equal(t, want, catalog(t, shown).Resolve(nil), "%s in the configuration", e.Name)
+	}
+	for _, e := range plain.BrokerEntries() {
+		shown := map[string]string{e.Name: e.Value}
+		for _, defaults := range []Defaults{{Broker: shown}, {Cluster: shown}} {
+			dynamic, err := plain.With(defaults)
+			require.NoError(t, err, e.Name)
+			require.Equal(t, want, dynamic.Resolve(nil), e.Name)
+		}
+	}
 }
 
 func TestResolveFlushAndCompression(t *testing.T) {

@@ -35,9 +35,6 @@ type Config struct {
 	DeleteRetentionMs    int64 // delete.retention.ms
 	MinCompactionLagMs   int64 // min.compaction.lag.ms
 	MaxCompactionLagMs   int64 // max.compaction.lag.ms
-	// DefaultRetention is true if neither the topic nor the cluster sets retention.ms. A record's age then counts from
-	// its arrival too, so that one with an old timestamp is not deleted at once.
-	DefaultRetention bool
 	// MinCleanableRatio is min.cleanable.dirty.ratio.
 	MinCleanableRatio float64
 	// FlushMessages is flush.messages; 0 = never. flush.ms=0 makes it 1.

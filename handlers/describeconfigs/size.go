@@ -4,7 +4,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/iggykafka/gateway/core/encoded"
-	"github.com/iggykafka/gateway/internal/topics/recordage"
 )
 
 // sizer adds up the encoded size of a response, including the header but not the frame's
@@ -27,9 +26,6 @@ func (p *sizer) resourceSize(r *kmsg.DescribeConfigsResponseResource) int64 {
 	l := p.layout
 	// The error code takes 2 bytes, and the resource type 1.
 	sum := 2 + l.NullableString(r.ErrorMessage) + 1 + l.String(len(r.ResourceName)) + l.Array(len(r.Configs)) + l.Tags()
-	if recordage.Marked(&r.UnknownTags) {
-		sum += recordage.MarkSize
-	}
 	for i := range r.Configs {
 		sum += p.configSize(&r.Configs[i])
 	}

@@ -122,8 +122,8 @@ func TestSegmentsRollByRecordTimestamps(t *testing.T) {
 		return b.store.Active(p)
 	}
 	require.EqualValues(t, 0, active(past))
-	at.add(time.Minute)
-	require.EqualValues(t, 0, active(past+500), "the clock does not count")
+	at.add(time.Second)
+	require.EqualValues(t, 0, active(past+500), "exactly segment.ms after the segment's creation")
 	b.reopen()
 	require.EqualValues(t, 0, active(past+1000), "exactly segment.ms after the first batch")
 	require.EqualValues(t, 3, active(past+1001))
@@ -134,6 +134,11 @@ func TestSegmentsRollByRecordTimestamps(t *testing.T) {
 	bounds, err := b.store.Bounds(t.Context(), p)
 	require.NoError(t, err)
 	require.Equal(t, backend.Bounds{Start: 5, End: 6}, bounds, "the backfilled records have expired")
+
+	p = newTopic(b, "seconds as timestamps", "segment.ms", "1000")
+	require.EqualValues(t, 0, active(at.ms()/1000))
+	at.add(2 * time.Second)
+	require.EqualValues(t, 1, active(at.ms()/1000), "the clock counts too")
 
 	p = newTopic(b, "no timestamps", "segment.ms", "1000")
 	require.EqualValues(t, 0, active(-1))

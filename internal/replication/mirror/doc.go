@@ -28,7 +28,7 @@
 // backend has mirrors. A franz-go client needs these options:
 //
 //	versions := kversion.Stable()
-//	versions.SetMaxKeyVersion(mirror.ImportKey, 0)
+//	versions.SetMaxKeyVersion(mirror.ImportKey, mirror.ImportVersion)
 //	kgo.MaxVersions(versions), kgo.SoftwareNameAndVersion(mirror.Software, version)
 //
 // Send the request to the partitions' leader. It needs ALTER on the cluster and WRITE on each

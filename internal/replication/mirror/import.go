@@ -12,8 +12,11 @@ import (
 // ImportKey is the API key of [ImportRequest].
 const ImportKey = protocol.ImportRecordsKey
 
-// ImportRequest appends batches to mirrors, and moves their log start offsets. It has one version,
-// which is not flexible. The fields are encoded in their order, as Kafka's types.
+// ImportVersion is the highest version of [ImportRequest].
+const ImportVersion = 1
+
+// ImportRequest appends batches to mirrors, and moves their log start offsets. Its versions
+// are not flexible. The fields are encoded in their order, as Kafka's types.
 type ImportRequest struct {
 	Version    int16
 	Partitions []Import
@@ -38,6 +41,9 @@ type Import struct {
 	SourceEpoch int32
 	// Batches begin at ExpectedEnd and are contiguous. They may be empty.
 	Batches []byte
+	// Backdate makes the records of earlier imports count as written at their timestamps, so that they expire as on
+	// Kafka once the mirror is promoted. It needs version 1, and has no effect on Iggy.
+	Backdate bool
 }
 
 // ImportResponse has one result for each partition of the request, and then for each probe, in the same order.
@@ -69,7 +75,7 @@ type ImportResult struct {
 
 // The methods of kmsg.Request.
 func (*ImportRequest) Key() int16                    { return ImportKey }
-func (*ImportRequest) MaxVersion() int16             { return 0 }
+func (*ImportRequest) MaxVersion() int16             { return ImportVersion }
 func (r *ImportRequest) SetVersion(v int16)          { r.Version = v }
 func (r *ImportRequest) GetVersion() int16           { return r.Version }
 func (*ImportRequest) IsFlexible() bool              { return false }
@@ -93,6 +99,9 @@ func (r *ImportRequest) AppendTo(dst []byte) []byte {
 		dst = kbin.AppendInt64(dst, p.LogStart)
 		dst = kbin.AppendInt32(dst, p.SourceEpoch)
 		dst = kbin.AppendBytes(dst, p.Batches)
+		if r.Version >= 1 {
+			dst = kbin.AppendBool(dst, p.Backdate)
+		}
 	}
 	dst = kbin.AppendArrayLen(dst, len(r.Probes))
 	for _, topic := range r.Probes {
@@ -108,7 +117,7 @@ func (r *ImportRequest) ReadFrom(src []byte) error {
 	for i := range r.Partitions {
 		r.Partitions[i] = Import{
 			TopicID: b.Uuid(), Partition: b.Int32(), Source: b.String(), ExpectedEnd: b.Int64(), LogStart: b.Int64(),
-			SourceEpoch: b.Int32(), Batches: b.Bytes(),
+			SourceEpoch: b.Int32(), Batches: b.Bytes(), Backdate: r.Version >= 1 && b.Bool(),
 		}
 	}
 	r.Probes = make([]string, max(b.ArrayLen(), 0))
@@ -120,7 +129,7 @@ func (r *ImportRequest) ReadFrom(src []byte) error {
 
 // The methods of kmsg.Response, kmsg.ThrottleResponse and kmsg.SetThrottleResponse.
 func (*ImportResponse) Key() int16                  { return ImportKey }
-func (*ImportResponse) MaxVersion() int16           { return 0 }
+func (*ImportResponse) MaxVersion() int16           { return ImportVersion }
 func (r *ImportResponse) SetVersion(v int16)        { r.Version = v }
 func (r *ImportResponse) GetVersion() int16         { return r.Version }
 func (*ImportResponse) IsFlexible() bool            { return false }

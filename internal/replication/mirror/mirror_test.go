@@ -70,6 +70,10 @@ func TestMessagesRoundTrip(t *testing.T) {
 	var gotReq mirror.ImportRequest
 	require.NoError(t, gotReq.ReadFrom(req.AppendTo(nil)))
 	require.Equal(t, req, &gotReq)
+	req.Version, req.Partitions[0].Backdate = 1, true
+	gotReq = mirror.ImportRequest{Version: 1}
+	require.NoError(t, gotReq.ReadFrom(req.AppendTo(nil)))
+	require.Equal(t, req, &gotReq)
 
 	resp := &mirror.ImportResponse{ThrottleMillis: 1, Partitions: []mirror.ImportResult{{ErrorCode: 2, ErrorMessage: new("m"), LogStart: 3, End: 4}}}
 	var gotResp mirror.ImportResponse

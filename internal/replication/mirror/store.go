@@ -18,3 +18,10 @@ type Store interface {
 	// the epochs of the topic's other partitions too.
 	RaiseEpoch(ctx context.Context, p backend.Partition, source string, sourceEpoch int32) error
 }
+
+// Backdater is a backend whose retention keeps records for a time after they were written, whatever their timestamps are.
+type Backdater interface {
+	// Backdate makes the records that a partition has so far count as written at their timestamps. It returns
+	// [backend.ErrNotMirror] unless the topic is a mirror of source.
+	Backdate(p backend.Partition, source string) error
+}

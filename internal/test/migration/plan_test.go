@@ -72,7 +72,9 @@ func TestPlanPredictsTheRefusalOfAFilter(t *testing.T) {
 
 // planBeyondOffsets returns the plan's findings without the warning that all translated offsets get.
 func (p *pair) planBeyondOffsets() []migrate.Finding {
-	return slices.DeleteFunc(p.plan().Findings, func(f migrate.Finding) bool { return f.Subject == "offsets" })
+	return slices.DeleteFunc(p.plan().Findings, func(f migrate.Finding) bool {
+		return f.Subject == "offsets" || strings.Contains(f.Message, "room for another week")
+	})
 }
 
 func TestPlanWarnsOfOffsetsOutsideKafka(t *testing.T) {

@@ -1,36 +1,21 @@
-// Package recordage says from when retention.ms counts a record's age.
+// Package recordage says how long the embedded store keeps records whose timestamps are older than retention.ms.
 //
-// Kafka counts from the record's timestamp, so it may delete a record as soon as it arrives. The gateway does not always.
-// A request of DescribeConfigs can ask with a tagged field on a topic, which Kafka ignores. The result then has the same
-// field if the topic keeps its records for retention.ms after their append.
+// Kafka counts only the timestamps, so it deletes a backfill as soon as it arrives. The embedded store counts them too,
+// but a retention of a week or more also keeps a segment for a week after its last write. The rule depends on the value
+// alone, and a longer retention never deletes more.
 package recordage
 
-import (
-	"github.com/twmb/franz-go/pkg/kmsg"
+// Week is Kafka's default for retention.ms.
+const Week int64 = 7 * 24 * 60 * 60 * 1000
 
-	"github.com/iggykafka/gateway/core/backend"
-	"github.com/iggykafka/gateway/internal/protocol"
-)
+// KeepsForAWeek reports whether a value of retention.ms keeps records for a [Week] after they were written.
+func KeepsForAWeek(retentionMs int64) bool { return retentionMs >= Week }
 
-// FromAppend reports whether a store keeps a record for retention.ms after its append, however old its timestamp is.
-// source is that of retention.ms. Iggy always does so, and the embedded store does if nobody has set the config.
-func FromAppend(store any, source kmsg.ConfigSource) bool {
-	_, isIggy := backend.As[backend.TopicFormats](store)
-	return isIggy || source == kmsg.ConfigSourceDefaultConfig
-}
-
-const (
-	// tag is the tagged field. Kafka numbers its own from 0.
-	tag = 20002
-	// MarkSize is the field's encoded size: three bytes for the tag, and one each for the length and the value.
-	MarkSize = 5
-)
-
-// Mark adds the field to a resource of a request or a response.
-func Mark(tags *kmsg.Tags) { tags.Set(tag, []byte{0}) }
-
-// Marked reports whether the field is present.
-func Marked(tags *kmsg.Tags) bool {
-	_, found := protocol.TaggedField(tags, tag)
-	return found
+// Expired reports whether retention.ms deletes a segment, given the time since its newest timestamp and since its last
+// write. All are in ms, and a negative retention is unlimited.
+func Expired(retentionMs, sinceTimestamp, sinceWrite int64) bool {
+	if retentionMs < 0 || sinceTimestamp <= retentionMs {
+		return false
+	}
+	return !KeepsForAWeek(retentionMs) || sinceWrite > Week
 }

@@ -4,28 +4,25 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/internal/topics/recordage"
 )
 
-func TestFromAppend(t *testing.T) {
+func TestExpired(t *testing.T) {
 	t.Parallel()
-	embedded, iggy := struct{}{}, struct{ backend.TopicFormats }{}
-	require.True(t, recordage.FromAppend(embedded, kmsg.ConfigSourceDefaultConfig))
-	for _, set := range []kmsg.ConfigSource{
-		kmsg.ConfigSourceDynamicTopicConfig, kmsg.ConfigSourceDynamicDefaultBrokerConfig, kmsg.ConfigSourceStaticBrokerConfig,
+	const week = recordage.Week
+	for name, c := range map[string]struct {
+		retention, sinceTimestamp, sinceWrite int64
+		want                                  bool
+	}{
+		"unlimited":                         {-1, 9 * week, 9 * week, false},
+		"a timestamp at the limit":          {10, 10, 9 * week, false},
+		"a backfill under a week":           {week - 1, week, 0, true},
+		"a backfill in its week":            {week, 9 * week, week, false},
+		"a backfill after its week":         {week, 9 * week, week + 1, true},
+		"a longer retention adds no weeks":  {4 * week, 9 * week, week + 1, true},
+		"a longer retention keeps the week": {4 * week, 9 * week, week, false},
 	} {
-		require.False(t, recordage.FromAppend(embedded, set), set)
-		require.True(t, recordage.FromAppend(iggy, set), set)
+		require.Equal(t, c.want, recordage.Expired(c.retention, c.sinceTimestamp, c.sinceWrite), name)
 	}
-}
-
-func TestMarkSize(t *testing.T) {
-	t.Parallel()
-	resp := kmsg.DescribeConfigsResponse{Version: 4, Resources: make([]kmsg.DescribeConfigsResponseResource, 1)}
-	plain := len(resp.AppendTo(nil))
-	recordage.Mark(&resp.Resources[0].UnknownTags)
-	require.Len(t, resp.AppendTo(nil), plain+recordage.MarkSize)
 }

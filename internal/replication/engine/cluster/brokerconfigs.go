@@ -75,3 +75,6 @@ var GatewayTraits = []string{"socket.request.max.bytes", "num.network.threads"}
 
 // AreOfGateway reports whether the configs of a broker are those of a gateway.
 func (c Configs) AreOfGateway() bool { return c[GatewayTraits[0]] != "" && c[GatewayTraits[1]] == "" }
+
+// AreOfKafka reports whether the configs of a broker are those of Kafka. Configs that are unknown are of neither.
+func (c Configs) AreOfKafka() bool { return c[GatewayTraits[1]] != "" }

@@ -17,7 +17,7 @@ import (
 // ImportOptions are the options that a client needs for Import.
 func ImportOptions() []kgo.Opt {
 	versions := kversion.Stable()
-	versions.SetMaxKeyVersion(mirror.ImportKey, 0)
+	versions.SetMaxKeyVersion(mirror.ImportKey, mirror.ImportVersion)
 	return []kgo.Opt{kgo.MaxVersions(versions), kgo.SoftwareNameAndVersion(mirror.Software, "1")}
 }
 
@@ -30,6 +30,7 @@ type Import struct {
 	ExpectedEnd, NewLogStart int64
 	SourceEpoch              int32
 	Batches                  []byte
+	Backdate                 bool
 }
 
 // Imported is the outcome of an Import. It has the mirror's bounds if Err is nil or OffsetOutOfRange.
@@ -50,7 +51,7 @@ func (c *Cluster) Import(ctx context.Context, imports []Import) []Imported {
 			in := imports[i]
 			req.Partitions = append(req.Partitions, mirror.Import{
 				TopicID: in.ID, Partition: in.Index, Source: in.MirrorSource, ExpectedEnd: in.ExpectedEnd, LogStart: in.NewLogStart,
-				SourceEpoch: in.SourceEpoch, Batches: in.Batches,
+				SourceEpoch: in.SourceEpoch, Batches: in.Batches, Backdate: in.Backdate,
 			})
 		}
 		resp, err := req.RequestWith(ctx, c.broker(leader))

@@ -12,6 +12,7 @@ import (
 	"github.com/iggykafka/gateway/core/backend/embedded/internal/storeerr"
 	"github.com/iggykafka/gateway/core/backend/embedded/internal/topics"
 	"github.com/iggykafka/gateway/core/topicconfig"
+	"github.com/iggykafka/gateway/internal/topics/recordage"
 )
 
 // Retention removes records from the front of the logs, for retention.ms,
@@ -46,19 +47,20 @@ func applyTo(p *partition.Log, cfg topicconfig.Config, now int64) error {
 	return p.DropOldest(func(log segment.Snapshot) int { return countDroppable(log, cfg, now) })
 }
 
-// agesFrom returns the time from which retention.ms counts for a segment, in Unix ms.
-func agesFrom(g segment.Segment, cfg topicconfig.Config) int64 {
-	if cfg.DefaultRetention {
-		return max(g.LastTimestamp(), g.Written)
+// lastWrite returns when a segment got its last batch, in Unix ms. After a start that is its file's time, but a file
+// that was copied is younger than its records. So it is at most the creation of the next segment.
+func lastWrite(segments []segment.Segment, i int) int64 {
+	if i+1 == len(segments) {
+		return segments[i].Written
 	}
-	return g.LastTimestamp()
+	return min(segments[i].Written, segments[i+1].Created)
 }
 
 // countDroppable returns the number of leading segments that can be dropped.
 func countDroppable(log segment.Snapshot, cfg topicconfig.Config, now int64) int {
 	total := segment.SizeOf(log.Segments)
 	for i, g := range log.Segments {
-		tooOld := cfg.RetentionMs >= 0 && now-agesFrom(g, cfg) > cfg.RetentionMs
+		tooOld := recordage.Expired(cfg.RetentionMs, now-g.LastTimestamp(), now-lastWrite(log.Segments, i))
 		overSize := cfg.RetentionBytes >= 0 && total-g.Size >= cfg.RetentionBytes
 		// Retention does not apply to a mirror, a copy of another cluster's topic. Its log start
 		// offset follows that of the original.

@@ -7,11 +7,13 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 	"github.com/stretchr/testify/require"
+	"pgregory.net/rapid"
 
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/backend/embedded/internal/schema"
 	"github.com/iggykafka/gateway/core/backend/embedded/internal/segment"
 	"github.com/iggykafka/gateway/core/topicconfig"
+	"github.com/iggykafka/gateway/internal/topics/recordage"
 )
 
 // visible returns a segment of 100 bytes, all of which readers see.
@@ -19,15 +21,40 @@ func visible(next, created, maxTime int64) segment.Segment {
 	return segment.Segment{Extent: schema.Extent{Next: next, Size: 100, Created: created, MaxTime: maxTime}, VisibleSize: 100}
 }
 
-func TestDefaultRetentionCountsFromTheLastWrite(t *testing.T) {
-	imported := visible(2, 0, 10)
-	imported.Written = 100
-	log := segment.Snapshot{Segments: []segment.Segment{imported}}
-	cfg := topicconfig.Config{Delete: true, RetentionMs: 20, RetentionBytes: -1}
-	require.Equal(t, 1, countDroppable(log, cfg, 100), "a chosen retention counts from the timestamps")
-	cfg.DefaultRetention = true
-	require.Equal(t, 0, countDroppable(log, cfg, 120))
-	require.Equal(t, 1, countDroppable(log, cfg, 121))
+func TestACopiedFileGainsNoWeek(t *testing.T) {
+	const now = 3 * recordage.Week
+	segments := []segment.Segment{visible(2, 0, 10), visible(4, recordage.Week, 20)}
+	segments[0].Written, segments[1].Written = now, now
+	cfg := topicconfig.Config{Delete: true, RetentionMs: recordage.Week, RetentionBytes: -1}
+	require.Equal(t, 1, countDroppable(segment.Snapshot{Segments: segments}, cfg, now), "only the last segment depends on its file's time")
+}
+
+func TestALongerRetentionNeverDeletesMore(t *testing.T) {
+	const day = recordage.Week / 7
+	// Whole days, and a millisecond on either side, hit every boundary of the rule.
+	around := func(t *rapid.T, days int64) int64 {
+		return max(0, rapid.Int64Range(0, days).Draw(t, "days")*day+rapid.Int64Range(-1, 1).Draw(t, "ms"))
+	}
+	rapid.Check(t, func(t *rapid.T) {
+		var log segment.Snapshot
+		now := 100 * day
+		for i := range rapid.Int64Range(1, 6).Draw(t, "segments") {
+			g := visible(i+1, now, -1)
+			now += around(t, 4)
+			g.Written = now
+			if rapid.IntRange(0, 9).Draw(t, "has timestamps") > 0 {
+				g.MaxTime = now + 2*day - around(t, 40)
+			}
+			log.Segments = append(log.Segments, g)
+		}
+		now += around(t, 10)
+		shorter := topicconfig.Config{Delete: true, RetentionMs: around(t, 14), RetentionBytes: rapid.Int64Range(-1, 900).Draw(t, "bytes")}
+		longer, unlimited := shorter, shorter
+		longer.RetentionMs += around(t, 30)
+		unlimited.RetentionMs = -1
+		require.LessOrEqual(t, countDroppable(log, longer, now), countDroppable(log, shorter, now))
+		require.LessOrEqual(t, countDroppable(log, unlimited, now), countDroppable(log, longer, now))
+	})
 }
 
 func TestWhichSegmentsRetentionDrops(t *testing.T) {

@@ -54,13 +54,16 @@ func (c *Compactor) split(ctx context.Context, s split) (gone schema.Extent, err
 		created := s.g.Created
 		for from := gone.Size; from < s.g.Size; {
 			out := new(segment.New(segment.Path(c.Dir, p.ID().Partition, id), id, created))
-			err := write(out, func(to io.Writer) error { return s.copyPiece(ctx, c.Files, from, out, withinReserve(c.Dir, to)) })
+			err := write(out, func(to io.Writer) error {
+				err := s.copyPiece(ctx, c.Files, from, out, withinReserve(c.Dir, to))
+				out.Written = s.times.WrittenAt(min(from+out.Size, s.times.Size)) // write gives the file this time
+				return err
+			})
 			if err != nil {
 				return err
 			}
 			from += out.Size
 			out.SplitAt = s.g.SplitAt + out.Base - s.g.Base
-			out.Written = s.times.WrittenAt(min(from, s.times.Size))
 			id.Base, created = out.Next, out.Written
 		}
 		if s.log.reconfigured() {

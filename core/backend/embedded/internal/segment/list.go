@@ -144,6 +144,15 @@ func (l *List) Append(b *record.Batch, now int64) schema.Extent {
 	return g.Extent
 }
 
+// Backdate moves each segment's last write back to its largest timestamp, and returns copies of the segments.
+func (l *List) Backdate() []Segment {
+	for i := range l.segments {
+		g := &l.segments[i]
+		g.Written = min(g.Written, g.LastTimestamp())
+	}
+	return slices.Clone(l.segments)
+}
+
 // Show lets readers see a file's bytes from a position up to the end of an extent, and reports whether
 // they do now. A part that follows bytes that are still hidden waits for them. Such parts must arrive
 // in the order of their positions.

@@ -64,13 +64,13 @@ func TestSegmentAge(t *testing.T) {
 	g := New("", schema.SegmentID{}, 100)
 	const now = 130
 	for name, c := range map[string]struct{ first, timestamp, want int64 }{
-		"by its records":                      {50, 60, 10},
+		"by its records":                      {50, 90, 40},
 		"from time zero":                      {0, 60, 60},
-		"from its creation":                   {100, 110, 10},
+		"by the clock if its records lag":     {50, 60, 30},
 		"by the clock without a timestamp":    {-1, 60, 30},
 		"by the clock from the future":        {200, 210, 30},
 		"by its records from the future":      {200, 250, 50},
-		"for a timestamp that could overflow": {50, math.MinInt64, -51},
+		"for a timestamp that could overflow": {50, math.MinInt64, 30},
 	} {
 		require.Equal(t, c.want, g.Age(c.first, c.timestamp, now), name)
 	}
