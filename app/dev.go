@@ -61,6 +61,10 @@ func (l loaded) devDefaults() []devmode.Default {
 	if _, given := l.origin["storage.dir"]; !given || l.Storage.Dir == "" {
 		defaults = append(defaults, devmode.Default{Key: "storage.backend", Value: string(chosen.Memory)})
 	}
+	// Any directory selects the embedded store, so a gateway without one must not show ./data as its default.
+	if _, chosenByUser := l.origin["storage.backend"]; !chosenByUser || l.Storage.Backend == string(chosen.Memory) {
+		defaults = append(defaults, devmode.Default{Key: "storage.dir", Value: ""})
+	}
 	for _, listener := range l.Server.All() {
 		if host, _, err := net.SplitHostPort(listener.Listen); err == nil && network.Wildcard(host) && !l.ScaleOut.Enabled {
 			defaults = append(defaults, devmode.Default{Key: listener.Section + "advertise", Value: server.AdvertiseFromConnection})

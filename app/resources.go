@@ -88,9 +88,9 @@ func (l loaded) fittedToFileLimit() Config {
 
 // fitMemoryBudget lowers the default memory_budget to half of the process's memory limit, but not below what the
 // largest request and the largest Fetch response need. With the memory backend, records take half of the limit, so
-// the budget gets a quarter.
+// the budget gets a quarter. The default value is lowered even if the user has set it, as a copy of the example does.
 func (l *loaded) fitMemoryBudget() {
-	if _, set := l.origin["memory_budget"]; set || l.limits.Memory == 0 {
+	if l.Server.MemoryBudget != DefaultConfig().Server.MemoryBudget || l.limits.Memory == 0 {
 		return
 	}
 	share := l.limits.Memory / 2

@@ -81,7 +81,7 @@ type Config struct {
 	ShutdownDrain time.Duration `config:"shutdown_drain,zero"`
 	// MemoryBudget is the memory available to all in-flight requests together, for
 	// large frames, decoded request bodies and the estimated size of responses
-	// (default 512MiB). The default is lowered to half of a cgroup memory limit if
+	// (default 512MiB). That value is lowered to half of a cgroup memory limit if
 	// that is less. On a machine with under 2.25 GiB, three quarters of its memory
 	// count as such a limit. The first 64 KiB of each request are not counted. Up to one
 	// eighth of the budget is reserved for reading pipelined requests ahead, as long

@@ -116,6 +116,7 @@ func TestDefaultSegmentSizeOnlyLowersThatOfANewTopic(t *testing.T) {
 		require.EqualValues(t, 64<<20, segmentOf("plain"))
 		require.EqualValues(t, 64<<20, segmentOf("large-limit", "retention.bytes", "1073741824"))
 		require.EqualValues(t, 2<<20, segmentOf("small-limit", "retention.bytes", "8388608"))
+		require.EqualValues(t, 2<<20, segmentOf("default-written-back", "retention.bytes", "8388608", "segment.bytes", "67108864"))
 		require.EqualValues(t, 256<<20, segmentOf("busy", "segment.bytes", "268435456"))
 	})
 }

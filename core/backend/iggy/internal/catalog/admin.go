@@ -109,12 +109,12 @@ func (c *Catalog) settingsOf(n backend.NewTopic) driver.TopicSettings {
 	if config.Flushes() {
 		settings.Durability = driver.DurabilitySynced
 	}
-	_, setsSegmentBytes := n.Overrides[segmentBytes]
+	ownSegmentBytes := config.SegmentBytes != c.deps.Configs.Resolve(nil).SegmentBytes
 	compactedOrMirror := config.Compact || config.MirrorSource != ""
 	switch {
 	case config.Rewrite:
 		settings.SegmentSize = uint64(min(config.SegmentBytes, rewrittenSegmentSize))
-	case setsSegmentBytes:
+	case ownSegmentBytes:
 		settings.SegmentSize = uint64(config.SegmentBytes)
 	case compactedOrMirror && settings.MaxSize == driver.Unlimited:
 		settings.SegmentSize = uint64(min(config.SegmentBytes, compactedSegmentSize))

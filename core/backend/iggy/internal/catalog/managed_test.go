@@ -13,7 +13,7 @@ import (
 )
 
 // A native topic with the server's default size shows retention.bytes=0. The gateway must
-// not apply that unless a client asks for it.
+// not apply that, even if a client writes it back.
 func TestDefaultSizeIsNoLimit(t *testing.T) {
 	topic := &Topic{Listing: Listing{Retention: driver.Retention{Expiry: driver.KeepAll.Expiry}}}
 	topic.Info.Overrides = map[string]string{retentionBytes: "0"}
@@ -34,7 +34,10 @@ func TestDefaultSizeIsNoLimit(t *testing.T) {
 
 	overrides, managed = set(retentionBytes, "0")
 	require.True(t, managed)
-	require.Equal(t, map[string]string{retentionBytes: "0"}, overrides)
+	require.Empty(t, overrides)
+
+	overrides, _ = set(retentionBytes, "1")
+	require.Equal(t, map[string]string{retentionBytes: "1"}, overrides)
 
 	_, managed = set("max.message.bytes", "5")
 	require.False(t, managed)

@@ -20,7 +20,6 @@ const (
 	retentionMs    = "retention.ms"
 	retentionBytes = "retention.bytes"
 	cleanupPolicy  = "cleanup.policy"
-	segmentBytes   = "segment.bytes"
 )
 
 const (
