@@ -82,7 +82,7 @@ func brokerConfigs(c Config, isSet func(key string) bool) brokerView {
 	show("group.consumer.heartbeat.interval.ms", "groups.consumer_heartbeat_interval", fmt.Sprint(groups.ConsumerHeartbeatInterval.Milliseconds()))
 	maps.Copy(b.Values, storedconfigs.GroupLimits(groups))
 	show("offsets.retention.check.interval.ms", "groups.offsets_check_interval", fmt.Sprint(groups.OffsetsCheckInterval.Milliseconds()))
-	show("offsets.retention.minutes", "groups.offsets_retention", fmt.Sprint(int64(math.Ceil(groups.MinOffsetsRetention().Minutes()))))
+	show("offsets.retention.minutes", "groups.offsets_retention", fmt.Sprint(int64(math.Ceil(groups.EffectiveOffsetsRetention().Minutes()))))
 	if groups.Coordinator == "memory" { // the memory coordinator never expires offsets
 		b.Values["offsets.retention.minutes"] = fmt.Sprint(math.MaxInt32)
 	}

@@ -217,7 +217,7 @@ func TestBrokerConfigs(t *testing.T) {
 			"group.consumer.min.heartbeat.interval.ms": "5000",
 			"group.consumer.max.heartbeat.interval.ms": "15000",
 			"offsets.retention.check.interval.ms":      "600000",
-			"offsets.retention.minutes":                "10080",
+			"offsets.retention.minutes":                "52560000",
 			"offsets.topic.num.partitions":             "1",
 			"offsets.topic.replication.factor":         "1",
 			"transaction.state.log.min.isr":            "1",

@@ -62,12 +62,16 @@ func TestEmptyListExplainsTheMemoryCoordinator(t *testing.T) {
 
 func TestDescribeAllCoversStoppedGroups(t *testing.T) {
 	t.Parallel()
-	for _, name := range []string{"memory", "durable"} {
-		s := &scenario{addr: gatewaytest.Start(t, gatewaytest.Config(func(c *app.Config) { c.Groups.Coordinator = name }))}
+	for name, configure := range map[string]func(*app.Config){
+		"memory":   func(c *app.Config) { c.Groups.Coordinator = "memory" },
+		"durable":  func(c *app.Config) { c.Groups.Coordinator = "durable" },
+		"unloaded": func(c *app.Config) { c.Groups.Coordinator, c.Groups.MaxGroups = "durable", 1 },
+	} {
+		s := &scenario{addr: gatewaytest.Start(t, gatewaytest.Config(configure))}
 		run := func(line string) string { return s.run(t, strings.Fields(line)) }
 		run("topics create orders")
 		s.produce(t, "orders", 0, 5)
-		for _, group := range []string{"a", "b", "deleted"} {
+		for _, group := range []string{"deleted", "a", "b"} {
 			run("groups reset " + group + " --topic orders --to-offset 2 --execute")
 		}
 		run("groups describe --all") // from now on, deletions leave tombstones

@@ -66,16 +66,16 @@ func emptyGroupRules() rules {
 			require.Equal(s, []string{"simple"}, s.listedGroups())
 			require.Equal(s, coordinator.UnknownMemberID, s.CheckCommit(s.Context(), coordinator.HeartbeatRequest{Group: "simple", Generation: 3}))
 		},
-		"a group created by a commit counts towards MaxGroups": func(s *suite) {
-			s.openWith(func(c *coordinator.Config) { c.MaxGroups = 1 })
+		"a commit creates no group beyond MaxGroups": func(s *suite) {
+			s.openWith(func(c *coordinator.Config) { c.MaxGroups, c.InitialRebalanceDelay = 1, 0 })
 			commitAsNonMember := func(group string) coordinator.Code {
 				return s.CheckCommit(s.Context(), coordinator.HeartbeatRequest{Group: group, Generation: -1})
 			}
-			require.Equal(s, coordinator.None, commitAsNonMember("one"))
-			require.Equal(s, coordinator.CoordinatorNotAvailable, commitAsNonMember("two"))
-			require.Equal(s, coordinator.None, commitAsNonMember("one"))
-			require.Equal(s, coordinator.None, s.Remove(s.Context(), "one"))
-			require.Equal(s, coordinator.None, commitAsNonMember("two"))
+			a := s.requireJoined(s.join("a"))
+			require.Equal(s, coordinator.CoordinatorNotAvailable, commitAsNonMember("simple"))
+			s.Leave(s.Context(), "g", []coordinator.Identity{{MemberID: a.MemberID}})
+			require.Equal(s, coordinator.None, s.Remove(s.Context(), "g"))
+			require.Equal(s, coordinator.None, commitAsNonMember("simple"))
 		},
 		"a removed group leaves no state": func(s *suite) {
 			s.openWithoutDelay()

@@ -9,8 +9,12 @@
 //   - Sessions and rebalances time out even if no request arrives.
 //   - All members of a Stable group, static or not, remain members after a
 //     restart, in the same generation and with a new session, so running
-//     consumers continue without a rebalance. Generations never decrease.
+//     consumers continue without a rebalance. Generations never decrease while the group is in memory.
 //   - Offsets expire (KIP-211), and an empty group without offsets is deleted.
+//   - Near groups.max_groups or groups.memory_budget, the longest-unused groups without members leave
+//     memory. They keep their offsets, but are neither listed nor described until they are used again.
+//   - When offsets have nearly filled the limit of the gateway's own store, the longest-unused groups lose
+//     them early, but none that was used in the last week.
 //   - Client ids and hosts are retained unless the configuration says otherwise.
 //
 // This package is for programs that list their modules themselves, and for coordinators that build on this one.
@@ -43,8 +47,8 @@
 //
 // # Differences from Kafka
 //
-//   - A commit with a generation to an unknown group gets ILLEGAL_GENERATION in every version, because the
-//     coordinator does not see API versions. Kafka returns GROUP_ID_NOT_FOUND from v9.
+//   - A commit with a generation to an unknown group gets UNKNOWN_MEMBER_ID from v9, which makes a
+//     member of a consumer group rejoin. Kafka returns GROUP_ID_NOT_FOUND.
 //   - Offsets committed after the last member left, by a reset or under the memory coordinator, are kept for
 //     the full retention time from their commit. Kafka expires them with the group's other offsets.
 //   - A generation is also stored when it starts, while Kafka stores it only after the leader's SyncGroup.

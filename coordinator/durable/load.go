@@ -61,8 +61,8 @@ func (c *Coordinator) giveUp(err error) {
 	c.shutDown()
 }
 
-// loadOnce makes one attempt to copy all groups from the metadata store into c.host, which runs
-// them in memory. It returns the number of groups that it has read.
+// loadOnce makes one attempt to copy the groups from the metadata store into c.host, which runs
+// them in memory, and keeps as many of those without members as fit. It returns the number of groups that it has read.
 func (c *Coordinator) loadOnce() (n int, err error) {
 	c.host.Reset() // drops the groups of an earlier attempt
 	err = c.store.EachGroup(c.ctx, func(group string, state []byte) error {
@@ -75,6 +75,12 @@ func (c *Coordinator) loadOnce() (n int, err error) {
 			c.log.Error("cannot read a group's saved state; its members must rejoin, and its committed offsets are kept",
 				zap.String("group", group), zap.Int("bytes", len(state)), zap.Error(err))
 		}
+		if len(state) == 0 && c.meter != nil {
+			// A group whose offsets cannot be read only leaves memory first, which must not keep the others from loading.
+			_, lastCommit, _ := c.meter.MeasureGroup(c.ctx, group)
+			c.host.NoteCommit(group, lastCommit)
+		}
+		c.host.MakeRoom()
 		return c.ctx.Err()
 	})
 	if err != nil {

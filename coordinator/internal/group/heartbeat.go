@@ -39,8 +39,8 @@ func (e Heartbeat) apply(g *Group, now time.Time) {
 // If groups are not persistent (saved to storage), a restart of the coordinator loses their
 // members. A running consumer then gets UNKNOWN_MEMBER_ID, which makes it rejoin; Kafka's
 // ILLEGAL_GENERATION or GROUP_ID_NOT_FOUND would be fatal to it. If groups are persistent, as in
-// Kafka, a missing group must have been deleted, and the result is Kafka's ILLEGAL_GENERATION.
-// (Kafka returns GROUP_ID_NOT_FOUND from v9 on, but the request version is not known here.)
+// Kafka, a commit to a missing group gets Kafka's ILLEGAL_GENERATION, unless its sender may be a member
+// of a consumer group (KIP-848). That protocol lacks the code, so the Java consumer would throw it.
 func (e CheckCommit) apply(g *Group, now time.Time) {
 	g.tick(now)
 	g.respondCode(e.Call, g.checkCommit(now, e.Request))
@@ -51,7 +51,7 @@ func (g *Group) checkCommit(now time.Time, r coordinator.HeartbeatRequest) coord
 		switch {
 		case r.Generation < 0:
 			return g.commitByNonMember(now)
-		case g.persistent && g.Empty(): // the group does not exist
+		case g.persistent && g.Empty() && !mayBeOfConsumerProtocol(r.Commit): // the group does not exist
 			return coordinator.IllegalGeneration
 		}
 		return coordinator.UnknownMemberID
@@ -70,4 +70,9 @@ func (g *Group) checkCommit(now time.Time, r coordinator.HeartbeatRequest) coord
 	}
 	g.restartSession(m, now)
 	return coordinator.None
+}
+
+// mayBeOfConsumerProtocol reports whether a member of a consumer group (KIP-848) may have sent a commit itself.
+func mayBeOfConsumerProtocol(c *coordinator.Commit) bool {
+	return c != nil && !c.ClassicOnly && !c.Transactional
 }

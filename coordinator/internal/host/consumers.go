@@ -60,6 +60,7 @@ func (c *Host) ConsumerHeartbeat(ctx context.Context, r coordinator.ConsumerHear
 	}
 	h := consumer.Heartbeat{Request: r, SessionTimeout: session}
 	h.AssignmentInterval = groupconfig.ConsumerAssignmentInterval.In(groupconfig.Of(c.settings, r.Group))
+	c.MakeRoom() // new partitions that do not fit stay unassigned without a refusal, so no sweep would follow
 	result, saved := c.heartbeat(&h)
 	if result.Code == coordinator.CoordinatorNotAvailable { // a limit on groups, members or memory was hit
 		c.sweepExpired() // frees the capacity that expired members of all groups still hold

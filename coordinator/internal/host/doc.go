@@ -7,7 +7,7 @@
 // A host from [New] serves requests at once, and forgets a group when its last member leaves. With [WithPersistence],
 // its groups are persistent: they are saved, and outlive their members. The owner then calls:
 //
-//   - [Host.Restore] for each saved group, and [Host.Reset] if it has to start that load again;
+//   - [Host.Restore] and [Host.MakeRoom] for each saved group, and [Host.Reset] if it has to start that load again;
 //   - [Host.Run], before the first request;
 //   - [Host.Close], at the end.
 //
@@ -35,6 +35,9 @@
 // exceed a limit, the host removes the expired members of all groups (a "sweep", which runs at
 // most once a second) and retries the request. If it still does not fit, it fails with
 // COORDINATOR_NOT_AVAILABLE, and the host logs the limit, at most once a minute.
+//
+// Persistent groups without members do not fill the limits. Beyond seven eighths of max_groups or memory_budget, the
+// longest-unused ones leave memory; see unload.go.
 //
 // The limits are configuration keys of the section groups. A request that exceeds one gets this error:
 //

@@ -2,6 +2,9 @@ package host
 
 import (
 	"context"
+	"errors"
+	"fmt"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -86,38 +89,78 @@ func TestLimitIsNotLoggedIfASweepFreesCapacity(t *testing.T) {
 
 func saveNothing(context.Context, string, []byte) error { return nil }
 
-func TestLastEighthOfTheMemoryBudgetIsForExistingGroups(t *testing.T) {
-	const budget = 8_000_000
-	for name, create := range creations {
-		t.Run(name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
-				cfg := quick()
-				cfg.MemoryBudget = budget
-				c, logs := observed(t, cfg, 5*time.Minute, WithPersistence(saveNothing))
-				defer c.Close(t.Context())
-				c.totals.bytes.Store(budget / 8 * 7)
+func TestUnusedGroupsMakeRoomForANewOne(t *testing.T) {
+	limits := map[string]func(c *Host){
+		"max_groups":    func(c *Host) { c.cfg.MaxGroups = c.countGroups() },
+		"memory_budget": func(c *Host) { c.cfg.MemoryBudget = c.totals.bytes.Load() },
+	}
+	for key, lower := range limits {
+		for name, create := range creations {
+			t.Run(key+"/"+name, func(t *testing.T) {
+				synctest.Test(t, func(t *testing.T) {
+					c, logs := observed(t, quick(), 5*time.Minute, WithPersistence(saveNothing))
+					defer c.Close(t.Context())
+					for age := range 99 {
+						id := fmt.Sprint("age-", age*10%99) // not in the order of their ages
+						require.NoError(t, c.Restore(id, nil))
+						c.NoteCommit(id, time.Now().Add(-time.Duration(age*10%99)*time.Hour))
+					}
+					lower(c)
+					require.Equal(t, coordinator.None, create(t.Context(), c))
 
-				ctx := cause.WithNotes(t.Context())
-				require.Equal(t, coordinator.CoordinatorNotAvailable, create(ctx, c))
-				require.ErrorIs(t, cause.Since(ctx, time.Now()), errNearMemoryBudget)
-				require.Equal(t, 1, logs.FilterMessageSnippet("seven eighths of groups.memory_budget").Len())
-				require.EqualValues(t, budget/8*7, c.totals.bytes.Load(), "a refusal keeps no reservation")
-
-				require.NoError(t, c.Restore("stored", nil))
-				require.Equal(t, coordinator.None, c.Join(ctx, newcomer("stored", "b")).Code, "a stored group loads, and can grow")
-
-				c.totals.bytes.Store(budget / 4 * 3)
-				require.Equal(t, coordinator.None, create(ctx, c))
+					ids := c.IDs()
+					require.InDelta(t, 85, len(ids), 5, "about an eighth has left")
+					want := []string{"first", "new"}
+					for age := range len(ids) - 2 {
+						want = append(want, fmt.Sprint("age-", age))
+					}
+					require.ElementsMatch(t, want, ids)
+					require.Len(t, c.List(t.Context(), coordinator.Filter{}), len(ids))
+					require.Equal(t, 1, logs.Len())
+					require.Equal(t, 1, logs.FilterMessageSnippet("leave memory").Len())
+				})
 			})
-		})
+		}
 	}
 }
 
-func TestGroupsThatAreNotPersistentMayUseTheWholeMemoryBudget(t *testing.T) {
+func TestUnusedGroupsMakeRoomForALargeRequest(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c, _ := observed(t, quick(), 5*time.Minute)
-		c.totals.bytes.Store(c.cfg.MemoryBudget / 16 * 15)
-		require.Equal(t, coordinator.None, creations["join"](t.Context(), c))
+		cfg := quick()
+		cfg.MemoryBudget = 400 << 10
+		c, _ := observed(t, cfg, 5*time.Minute, WithPersistence(saveNothing))
+		defer c.Close(t.Context())
+		for i := range 1000 {
+			require.NoError(t, c.Restore(fmt.Sprint(i), nil))
+			c.MakeRoom()
+		}
+		large := newcomer("new", "b")
+		large.Protocols = []coordinator.Protocol{{Name: "range", Metadata: make([]byte, 100<<10)}}
+		require.Equal(t, coordinator.None, c.Join(t.Context(), large).Code)
+		require.LessOrEqual(t, c.Count().Bytes, cfg.MemoryBudget)
+		require.Greater(t, c.countGroups(), 50)
+	})
+}
+
+func TestAGroupStaysInMemoryUntilItIsSaved(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		cfg := quick()
+		cfg.MaxGroups = 1
+		var failing atomic.Bool
+		c, _ := observed(t, cfg, 10*time.Second, WithPersistence(func(context.Context, string, []byte) error {
+			if failing.Load() {
+				return errors.New("the store is down")
+			}
+			return nil
+		}))
+		defer c.Close(t.Context())
+		c.Run()
+		failing.Store(true)
+		time.Sleep(time.Minute) // the member's session expires
+		require.Equal(t, coordinator.CoordinatorNotAvailable, creations["commit"](t.Context(), c))
+		failing.Store(false)
+		time.Sleep(2 * time.Minute)
+		require.Equal(t, coordinator.None, creations["commit"](t.Context(), c))
 	})
 }
 
@@ -137,11 +180,9 @@ func TestFullnessCountsOnlyTheGroupsThatWillStay(t *testing.T) {
 			want := fullness.Ratios{fullness.Groups: 0.25, fullness.GroupMemory: float64(c.Count().Bytes) / float64(cfg.MemoryBudget)}
 			require.Equal(t, want, c.Fullness())
 
+			c.Run()
 			time.Sleep(time.Minute) // the member's session expires
-			if !persistent {
-				want = fullness.Ratios{fullness.Groups: 0, fullness.GroupMemory: 0}
-			}
-			require.Equal(t, want, c.Fullness())
+			require.Equal(t, fullness.Ratios{fullness.Groups: 0, fullness.GroupMemory: 0}, c.Fullness())
 		})
 	}
 }

@@ -300,12 +300,12 @@ func (c *Host) RemoveWhen(ctx context.Context, id string, shouldRemove func(*con
 // and returns NonEmptyGroup without removing the group if the result is false.
 func (c *Host) RemoveGroup(ctx context.Context, id string, shouldRemove func(Summary) bool) coordinator.Code {
 	e := c.lockGroup(id)
-	if e == nil {
-		return coordinator.GroupIDNotFound
+	if e != nil {
+		c.tickAndUnlock(e) // removes expired members first, which may delete the group
+		e = c.lockGroup(id)
 	}
-	c.tickAndUnlock(e) // removes expired members first, which may delete the group
-	if e = c.lockGroup(id); e == nil {
-		return coordinator.GroupIDNotFound
+	if e == nil {
+		return c.removeUnloaded(ctx, id)
 	}
 	switch {
 	case e.machine.Empty(): // the group is already being deleted
@@ -320,9 +320,14 @@ func (c *Host) RemoveGroup(ctx context.Context, id string, shouldRemove func(Sum
 		c.finishAndUnlock(e, before, group.Usage{}, nil)
 		return coordinator.None
 	}
+	return c.deleteStateAndUnlock(ctx, e)
+}
+
+// deleteStateAndUnlock deletes the saved state of a locked entry without members, and waits for the result.
+func (c *Host) deleteStateAndUnlock(ctx context.Context, e *entry) coordinator.Code {
 	s := c.enqueue(e, nil, group.Changed) // a nil state deletes the stored one
 	if s == nil {
-		e.mu.Unlock()
+		c.unlockUnchanged(e)
 		return coordinator.NotCoordinator
 	}
 	done := make(chan coordinator.Code, 1)

@@ -129,6 +129,7 @@ func (c *Host) timeouts(id string, t groupconfig.Timeouts) (session, heartbeat t
 func applyHeartbeat[M machine.Machine](
 	ctx context.Context, c *Host, t groupType, id string, epoch int32, step func(g M, now time.Time) machine.Outcome,
 ) machine.Outcome {
+	c.MakeRoom() // as in [Host.ConsumerHeartbeat]
 	outcome, saved := attemptHeartbeat(c, t, id, epoch, step)
 	if outcome.Code == coordinator.CoordinatorNotAvailable {
 		c.sweepExpired()

@@ -24,9 +24,10 @@ type reporter struct {
 }
 
 var (
-	_ problem.Source    = (*Store)(nil)
-	_ problem.Prober    = (*Store)(nil)
-	_ fullness.Reporter = (*Store)(nil)
+	_ problem.Source       = (*Store)(nil)
+	_ problem.Prober       = (*Store)(nil)
+	_ fullness.Reporter    = (*Store)(nil)
+	_ fullness.OffsetMeter = (*Store)(nil)
 )
 
 const (
@@ -114,3 +115,12 @@ func (r *reporter) ProbeWrite(_ context.Context, id backend.Partition) error {
 
 // Fullness implements fullness.Reporter.
 func (r *reporter) Fullness() fullness.Ratios { return r.of.offsetBudget.Fullness() }
+
+// MeasureOffsets implements fullness.OffsetMeter.
+func (r *reporter) MeasureOffsets(ctx context.Context) (fullness.OffsetSpace, error) {
+	s := r.of
+	used, err := call(s, func() (float64, error) {
+		return s.offsetBudget.Measure(func() (int64, error) { return s.offsets.CountOffsets(ctx.Done()) })
+	})
+	return fullness.OffsetSpace{Used: used}, err
+}

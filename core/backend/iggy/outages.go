@@ -87,3 +87,12 @@ func (r reporter) Fullness() fullness.Ratios {
 	}
 	return o.groups.Fullness()
 }
+
+// MeasureOffsets implements fullness.OffsetMeter.
+func (r reporter) MeasureOffsets(ctx context.Context) (fullness.OffsetSpace, error) {
+	o, err := r.of.owning(ctx)
+	if err != nil {
+		return fullness.OffsetSpace{}, err
+	}
+	return o.groups.MeasureOffsets(), nil
+}

@@ -173,6 +173,9 @@ func (c brokerConfig) differs(source, target string) bool {
 	if c.sharesGatewayKey {
 		return isLower(target, source)
 	}
+	if c.name == offsetsRetention && target == centuryMinutes { // a gateway's default loses no offset that the source keeps
+		return false
+	}
 	return c.settable(source) != c.settable(target)
 }
 

@@ -173,6 +173,26 @@ func (b *Budget) routineRecountDue() bool {
 	return true
 }
 
+// Measure returns the used ratio of the limit, from a new call of count. That serves as a recount, unless one is
+// running.
+func (b *Budget) Measure(count func() (int64, error)) (used float64, _ error) {
+	b.mu.Lock()
+	running := b.counting
+	b.counting = true
+	b.mu.Unlock()
+	measure := func() (int64, error) {
+		size, err := count()
+		used = fullness.Of(size, b.limit)
+		return size, err
+	}
+	if running {
+		_, err := measure()
+		return used, err
+	}
+	err := b.recount(measure)
+	return used, err
+}
+
 // recount calls count to measure the real size, and corrects the estimate with the result. Commits
 // continue meanwhile.
 func (b *Budget) recount(count func() (int64, error)) error {
