@@ -11,7 +11,7 @@ import (
 const Module = "github.com/iggykafka/gateway"
 
 // Latest is the newest release that this source includes. The changelog and the Helm chart name it too.
-const Latest = "1.0.0-rc.8"
+const Latest = "1.0.0-rc.9"
 
 // Version returns the version of [Module], which is a dependency in a custom binary and the main
 // module otherwise. A checkout without a version tag is the latest release, followed by "+devel".

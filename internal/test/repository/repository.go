@@ -69,7 +69,7 @@ func ManualPages(t testing.TB) []string {
 // OperatorPages returns the pages that tell what to type and what to configure.
 func OperatorPages(t testing.TB) []string {
 	t.Helper()
-	return append(ManualPages(t), "CONTRIBUTING.md", "CHANGELOG.md", "internal/clienttest/README.md", "internal/clienttest/cli/README.md",
+	return append(ManualPages(t), "CONTRIBUTING.md", "CHANGELOG.md", "PRERELEASES.md", "internal/clienttest/README.md", "internal/clienttest/cli/README.md",
 		"internal/clienttest/simulation/README.md", "bench/README.md", "admin/console/README.md", "internal/storage/format/README.md",
 		"ARCHITECTURE.md", "coordinator/README.md", "core/handler/README.md", "internal/test/README.md",
 		"internal/test/repository/README.md", "scripts/README.md", "internal/replication/README.md")
