@@ -14,7 +14,6 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/pairs"
 	"github.com/iggykafka/gateway/internal/scaleout"
 	"github.com/iggykafka/gateway/internal/storage/entrysync"
-	"github.com/iggykafka/gateway/internal/storage/format"
 )
 
 // This file has two of the loops that run after Join: follow updates the cache, and keepLease renews the lease.
@@ -151,7 +150,7 @@ func (m *Member) renew(ctx context.Context, confirm bool, waited time.Duration) 
 		return err
 	}
 	requested := time.Now()
-	request := protocol.RenewRequest{Header: m.client.header(to), Confirm: confirm, Grace: m.lease.grace, JournalVersion: format.JournalRecord.Latest}
+	request := protocol.RenewRequest{Header: m.client.header(to), Confirm: confirm}
 	if !m.lease.promoted() {
 		request.Lag = m.client.locator.follower.Lag()
 	}
