@@ -17,6 +17,12 @@ if [[ ! $version =~ ^[0-9]+\.[0-9]+\.[0-9]+([-+][0-9A-Za-z.+-]+)?$ ]]; then
 	echo "VERSION must look like 1.2.3 or 1.2.3-rc.1, not \"$version\"" >&2
 	exit 1
 fi
+# The packages of an untagged commit must sort after the latest release, and before the next. Their program prints the next.
+printed=$version
+if [ -z "${VERSION:-}" ] && ! git describe --tags --exact-match --match 'v[0-9]*' >/dev/null 2>&1; then
+	next=$(sed -n 's/^const Next = "\(.*\)"$/\1/p' internal/program/release/release.go)
+	printed=$next+devel.$(git describe --always --abbrev=8 --dirty --exclude '*')
+fi
 
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
@@ -78,7 +84,7 @@ for platform in ${PLATFORMS:-linux/amd64 linux/arm64 darwin/amd64 darwin/arm64 w
 	program=kafka-gateway
 	[ "$os" != windows ] || program+=.exe
 	CGO_ENABLED=0 GOOS=$os GOARCH=$arch "${GO:-go}" build -trimpath -tags grpcnotrace \
-		-ldflags "-s -w -X github.com/iggykafka/gateway/app.version=v$version" \
+		-ldflags "-s -w -X github.com/iggykafka/gateway/app.version=v$printed" \
 		-o "$work/$name/$program" ./app/kafka-gateway
 	cp -R "$manual/." "$work/$name"
 	GOOS=$os GOARCH=$arch scripts/third-party-licenses.sh >"$work/$name/THIRD-PARTY-LICENSES"

@@ -23,7 +23,8 @@ func TestAllNameTheSameRelease(t *testing.T) {
 	require.Equal(t, release.Latest+" "+releasetest.Latest, readLines(t, releasesFile)[0])
 	require.Contains(t, readFile(t, "../../../deploy/helm/kafka-gateway/Chart.yaml"), "version: "+release.Latest+"\nappVersion: "+release.Latest+"\n")
 	require.Contains(t, readFile(t, "../../../docs/upgrading.md"), "The newest release is "+release.Latest)
-	require.Contains(t, current().run(t, "version"), "kafka-gateway v"+release.Latest)
+	require.Contains(t, current().run(t, "version"), "kafka-gateway v"+release.Next+"+devel")
+	require.Contains(t, readFile(t, "../../../docs/upgrading.md"), "will become "+release.Next+".")
 }
 
 // TestRecord passes although it skips the parts whose Iggy server is missing.
