@@ -35,7 +35,8 @@ func migratePlan(o *migrateOptions) *cobra.Command {
 					return nil, err
 				}
 				if migrate.HasErrors(plan.Findings) {
-					err = errors.New("a run would not copy everything; see the errors in the plan")
+					first := plan.Findings[0] // errors come before warnings
+					err = fmt.Errorf("a run would not copy everything; see the errors in the plan, of which the first is about %s", first.Subject)
 				}
 				return migratePlanned{plan}, err
 			})

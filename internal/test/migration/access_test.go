@@ -122,6 +122,29 @@ func TestHiddenTopicsNeedASelection(t *testing.T) {
 	require.True(t, p.status().Safe)
 }
 
+func TestHiddenGroupsNeedASelection(t *testing.T) {
+	p := guardedOrders(t)
+	p.source.Commit(t, "payroll", "orders", 0, 1)
+	deny(t, p.source, func(b *kadm.ACLBuilder) *kadm.ACLBuilder { return b.Groups("payroll") }, kadm.OpAll)
+	require.Contains(t, p.fail(), "group payroll: its offsets cannot be read", "DESCRIBE on the cluster reveals the group")
+
+	deny(t, p.source, func(b *kadm.ACLBuilder) *kadm.ACLBuilder { return b.Topics("__consumer_offsets") }, kadm.OpAll)
+	deny(t, p.source, (*kadm.ACLBuilder).Clusters, kadm.OpDescribe)
+	p.options.Selection = migrate.Selection{TopicPatterns: []string{"orders"}}
+	const refusal = "the source may hide groups"
+	require.Contains(t, text(p.plan().Findings), "error: groups: "+refusal)
+	status := p.status()
+	require.False(t, status.Safe)
+	require.Contains(t, text(status.Findings), "error: groups: "+refusal)
+	_, err := p.finish()
+	require.ErrorContains(t, err, refusal)
+
+	p.options.Selection.GroupPatterns = []string{"billing"}
+	p.run()
+	p.options.Selection = migrate.Selection{}
+	require.NotContains(t, text(p.status().Findings), refusal)
+}
+
 func TestFinishKeepsBackfilledRecordsThatLeaveIggy(t *testing.T) {
 	t.Parallel()
 	for _, mode := range []migrate.Offsets{migrate.Same, migrate.Translated} {

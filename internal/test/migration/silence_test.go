@@ -185,6 +185,7 @@ func TestSourceThatHidesAllTopicsIsAnError(t *testing.T) {
 
 func TestGroupThatIsNoLongerListedIsUnknown(t *testing.T) {
 	p := guardedOrders(t)
+	p.options.Selection.GroupPatterns = []string{"*"} // or finish would refuse as a whole
 	p.run()
 	deny(t, p.source, func(b *kadm.ACLBuilder) *kadm.ACLBuilder { return b.Topics("__consumer_offsets") }, kadm.OpAll)
 	deny(t, p.source, func(b *kadm.ACLBuilder) *kadm.ACLBuilder { return b.Groups("billing") }, kadm.OpAll)

@@ -15,9 +15,27 @@ import (
 const heldBackFormat = "the source has gained %v, which is not copied, because it may only be meant to stop the source's producers; " +
 	"finish and promote refuse unless you create it on the target, or leave it out with --accept acls"
 
-// ErrHiddenTopics says that a migration of all topics may miss some.
-var ErrHiddenTopics = errors.New("the source may hide topics, because its user lacks DESCRIBE on some; " +
-	"grant that, or choose the topics with --topics (on a replica, replica.topics)")
+// HiddenProblems returns an error for topics and one for groups, if a migration of all of them may miss some.
+func HiddenProblems(hidden observe.Hidden) (problems []Problem) {
+	if hidden.Topics {
+		problems = append(problems, newProblem(Notice, Error, TopicsSubject, "the source may hide topics, because its user lacks DESCRIBE on some; "+
+			"grant that, or choose the topics with --topics (on a replica, replica.topics)"))
+	}
+	if hidden.Groups {
+		problems = append(problems, newProblem(Notice, Error, GroupsSubject, "the source may hide groups, because its user lacks DESCRIBE on the cluster; "+
+			"grant that, or choose the groups with --groups (on a replica, replica.groups)"))
+	}
+	return problems
+}
+
+// CheckVisible returns the [HiddenProblems] as one error, or nil.
+func CheckVisible(hidden observe.Hidden) error {
+	var errs []error
+	for _, p := range HiddenProblems(hidden) {
+		errs = append(errs, errors.New(p.Message))
+	}
+	return errors.Join(errs...)
+}
 
 // CheckProtected returns an error if topics that the source's ACLs protect would be open to everyone on the target.
 func CheckProtected(acls observe.Fact[observe.ACLDifference]) error {

@@ -12,20 +12,41 @@ import (
 	"github.com/iggykafka/gateway/internal/replication/engine/pair"
 )
 
-// HidesTopics reports whether the source may have topics that the scope would cover, and that the client may not
-// describe. It is false if the operator has chosen the topics.
+// Hidden says whether the source may have topics or groups that the scope would cover, and that the client cannot see.
+// Each field is false if the operator has chosen those.
+type Hidden struct{ Topics, Groups bool }
+
+// FindHidden finds out what the source may hide.
+//
+// A broker lists all groups only to a client with DESCRIBE on the cluster, which a list of the ACLs needs too. Without
+// that permission, nothing reveals the names of the other groups.
+func (o *Observer) FindHidden(ctx context.Context, scope pair.Scope) (hidden Hidden, err error) {
+	allTopics := len(scope.TopicPatterns) == 0
+	allGroups := len(scope.GroupPatterns) == 0 && !slices.Contains(scope.ExcludeGroups, "*")
+	if !allTopics && !allGroups {
+		return hidden, nil
+	}
+	acls, err := allACLs(ctx, o.source)
+	if errors.Is(err, kerr.SecurityDisabled) {
+		return hidden, nil
+	}
+	if cluster.IsFatal(ctx, err) {
+		return hidden, err
+	}
+	hidden.Groups = allGroups && cluster.Denied(err)
+	if !allTopics {
+		return hidden, nil
+	}
+	hidden.Topics, err = o.hidesTopics(ctx, scope, acls)
+	return hidden, err
+}
+
+// hidesTopics reports whether the client may not describe some topic that the scope would cover.
 //
 // A list of topics omits the hidden ones, but a request that names one is denied. So it asks for the topics in the
 // source's log directories, and for a name that should match no ACL. If the source reports no log directories, it
 // asks for the names in the ACLs instead, whose topics need not exist.
-func (o *Observer) HidesTopics(ctx context.Context, scope pair.Scope) (bool, error) {
-	if len(scope.TopicPatterns) > 0 {
-		return false, nil
-	}
-	acls, err := allACLs(ctx, o.source)
-	if errors.Is(err, kerr.SecurityDisabled) {
-		return false, nil
-	}
+func (o *Observer) hidesTopics(ctx context.Context, scope pair.Scope, acls []ACL) (bool, error) {
 	names := []string{"kafka-gateway-migrate-probe"}
 	stored := o.source.Storage(ctx, nil)
 	for _, acl := range acls {
