@@ -45,13 +45,17 @@ func (r *reporter) Outages() (outages []problem.Outage) {
 		outages = append(outages, problem.Outage{Partition: p, Cause: problem.Cause{Kind: kind, Message: message, Remedy: remedy}})
 	}
 	err := s.Healthy(context.Background())
+	refuses := "takes no records"
+	if s.dir.Space.LowForMetadata() || volume.IsNoSpace(err) {
+		refuses += ", and may keep consumers from committing and from joining their groups"
+	}
 	switch full := s.dir.Space.Full() || volume.IsNoSpace(err); {
 	case full && s.dir.Space.InMemory():
-		add(problem.AllPartitions, problem.DiskFull, "takes no records, because the store has filled its half of the memory", freeMemory)
+		add(problem.AllPartitions, problem.DiskFull, refuses+", because the store has filled its half of the memory", freeMemory)
 	case volume.IsNoSpace(err): // deletions fail too
-		add(problem.AllPartitions, problem.DiskFull, "takes no records, because the disk is full", volume.MakeRoom)
+		add(problem.AllPartitions, problem.DiskFull, refuses+", because the disk is full", volume.MakeRoom)
 	case full:
-		add(problem.AllPartitions, problem.DiskFull, "takes no records, because the disk is full", freeSpace)
+		add(problem.AllPartitions, problem.DiskFull, refuses+", because the disk is full", freeSpace)
 	}
 	switch {
 	case err == nil, err == backend.ErrUnavailable, volume.IsNoSpace(err): // a bare ErrUnavailable: it is just opening or closing

@@ -24,7 +24,7 @@ func TestOutageOfTheStoreNamesItsCauseAndRemedy(t *testing.T) {
 	}{
 		"no space for records": {
 			func(v *volumeBox, _ backend.Partition) { v.store.MarkFull() },
-			problem.DiskFull, "the disk is full", "lowering retention.ms",
+			problem.DiskFull, "takes no records, because the disk is full", "lowering retention.ms",
 		},
 		"no inodes": {
 			func(v *volumeBox, _ backend.Partition) { v.store.MarkFull() },
@@ -35,7 +35,7 @@ func TestOutageOfTheStoreNamesItsCauseAndRemedy(t *testing.T) {
 				v.fail(always, errorfs.OpFileWrite, "meta", syscall.ENOSPC)
 				require.ErrorIs(v, commitAt(v.box, p, 1), syscall.ENOSPC)
 			},
-			problem.DiskFull, "the disk is full", "never topics/wal",
+			problem.DiskFull, "from joining their groups, because the disk is full", "never topics/wal",
 		},
 		"a removed directory": {
 			func(v *volumeBox, _ backend.Partition) {
