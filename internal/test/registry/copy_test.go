@@ -72,6 +72,8 @@ func TestCopyTakesWhatItCanAndListsTheRest(t *testing.T) {
 	})
 	for range 2 {
 		require.Equal(t, "copied 1 version note: the registry: mode is READONLY on the source and READWRITE on the target "+
+			"note: the registry: the source cannot list its subjects in pages, so the copy may be incomplete; check that it has only 5, "+
+			"and on Apicurio, that apicurio.ccompat.max-subjects exceeds the number of all artifacts "+
 			"not copied: broken: mode is READONLY on the source and READWRITE on the target "+
 			"not copied: broken: the source does not show version 1: Damaged. "+
 			"not copied: referrer, version 1: it refers to version 1 of broken, which was not copied "+
