@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/iggykafka/gateway/core/handler"
+	"github.com/iggykafka/gateway/internal/test/scenariotest"
 )
 
 // authorization collects the checks that a handler makes in all of its scenario files.
@@ -24,7 +25,7 @@ type authorization struct {
 func countFiles(t *testing.T, dir string) (n int) {
 	t.Helper()
 	require.NoError(t, fs.WalkDir(os.DirFS(dir), ".", func(path string, entry fs.DirEntry, err error) error {
-		if err == nil && !entry.IsDir() && !isFailingInput(path) {
+		if err == nil && !entry.IsDir() && !scenariotest.IsFailingInput(path) {
 			n++
 		}
 		return err

@@ -3,7 +3,6 @@ package handlertest
 import (
 	"context"
 	"fmt"
-	"path/filepath"
 	"strings"
 	"testing"
 
@@ -11,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/iggykafka/gateway/core/handler"
+	"github.com/iggykafka/gateway/internal/test/scenariotest"
 )
 
 // Env is the handler that one file of [Scenarios] runs against, with its fixtures.
@@ -58,10 +58,7 @@ func Scenarios(t *testing.T, dir string, open func(t *testing.T) Env) {
 	t.Helper()
 	open = withFrame(open)
 	checks := &authorization{files: countFiles(t, dir)}
-	datadriven.Walk(t, dir, func(t *testing.T, path string) {
-		if isFailingInput(strings.TrimPrefix(path, filepath.Clean(dir)+string(filepath.Separator))) {
-			return
-		}
+	scenariotest.Walk(t, dir, func(t *testing.T, path string) {
 		env := open(t)
 		datadriven.RunTest(t, path, func(t *testing.T, d *datadriven.TestData) string {
 			out := ""
@@ -82,13 +79,6 @@ func Scenarios(t *testing.T, dir string, open func(t *testing.T) Env) {
 	if dir == "testdata" {
 		checks.conform(t, open)
 	}
-}
-
-// isFailingInput reports whether a path within a directory of scenarios is where rapid or Go's fuzzer saves the inputs
-// that have failed.
-func isFailingInput(path string) bool {
-	folder, _, inFolder := strings.Cut(filepath.ToSlash(path), "/")
-	return inFolder && (folder == "rapid" || folder == "fuzz")
 }
 
 // withFrame wraps open so that a MaxFrame of 0 becomes 100 MiB.

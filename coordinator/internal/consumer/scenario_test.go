@@ -13,6 +13,7 @@ import (
 	"github.com/iggykafka/gateway/coordinator"
 	"github.com/iggykafka/gateway/coordinator/internal/group"
 	"github.com/iggykafka/gateway/coordinator/internal/machine"
+	"github.com/iggykafka/gateway/internal/test/scenariotest"
 )
 
 // TestScenarios runs the files in testdata. "config" starts a new group. "run" takes
@@ -33,7 +34,7 @@ import (
 // Partitions are written as t:0,1+u:2, and "-" is an empty list. A pattern matches the
 // topics that start with it. Rebalance timeouts are 20s, sessions 45s.
 func TestScenarios(t *testing.T) {
-	datadriven.Walk(t, "testdata", func(t *testing.T, path string) {
+	scenariotest.Walk(t, "testdata", func(t *testing.T, path string) {
 		s := &scenario{world: newWorld(t, false), t: t}
 		datadriven.RunTest(t, path, func(t *testing.T, d *datadriven.TestData) string {
 			if d.Cmd == "config" {

@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/iggykafka/gateway/coordinator"
+	"github.com/iggykafka/gateway/internal/test/scenariotest"
 )
 
 // TestScenarios runs the files in testdata, with the topology wordCount. Each line of a
@@ -25,7 +26,7 @@ import (
 //	reload                        restores the group from its snapshot
 //	describe
 func TestScenarios(t *testing.T) {
-	datadriven.Walk(t, "testdata", func(t *testing.T, path string) {
+	scenariotest.Walk(t, "testdata", func(t *testing.T, path string) {
 		if !strings.HasSuffix(path, ".txt") {
 			return
 		}
