@@ -17,7 +17,7 @@ func (d deployment) askTraffic(ctx context.Context, topic uuid.UUID) (wait func(
 	if d.meter == nil {
 		return func() *traffic.Report { return nil }
 	}
-	wait = sync.OnceValue(func() *traffic.Report { return d.meter.Report(ctx, d.peers, traffic.Query{Topic: topic}) })
+	wait = sync.OnceValue(func() *traffic.Report { return d.meter.Report(ctx, traffic.Query{Topic: topic}) })
 	go wait()
 	return wait
 }

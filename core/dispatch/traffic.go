@@ -7,6 +7,7 @@ import (
 
 	"github.com/iggykafka/gateway/core/record"
 	"github.com/iggykafka/gateway/internal/replication/mirror"
+	"github.com/iggykafka/gateway/internal/requests"
 )
 
 // This file counts the records that clients send and receive. It looks only at requests and their
@@ -17,39 +18,50 @@ import (
 // its ID or, if that is zero, by its name.
 type Traffic interface {
 	// CountIn counts records that the gateway has accepted.
-	CountIn(topic string, id [16]byte, records, bytes int64)
+	CountIn(from requests.Client, topic string, id [16]byte, records, bytes int64)
 	// CountOut counts records in a response.
-	CountOut(topic string, id [16]byte, records, bytes int64)
+	CountOut(to requests.Client, topic string, id [16]byte, records, bytes int64)
+	// Throttled notes that a quota delays a client.
+	Throttled(requests.Client)
 }
 
-// WithTraffic counts the records of each topic in t. A nil t counts nothing.
+// WithTraffic counts the records of each topic and client in t. A nil t counts nothing.
 func WithTraffic(t Traffic) Option { return func(d *Dispatcher) { d.traffic = t } }
 
+// client returns the identity of the current request's client.
+func (c *Caller) client() requests.Client {
+	c.lastClient = c.lastClient.Renew(c.principal(), c.clientID, c.Host)
+	return c.lastClient
+}
+
 // countTraffic reports the records of a request and of its response, which may be nil.
-func countTraffic(to Traffic, m *memory, req kmsg.Request, resp kmsg.Response) {
+func countTraffic(to Traffic, from *Caller, req kmsg.Request, resp kmsg.Response) {
+	if from.Throttled() > 0 {
+		to.Throttled(from.client())
+	}
 	switch req := req.(type) {
 	case *kmsg.ProduceRequest:
 		resp, _ := resp.(*kmsg.ProduceResponse)
-		countProduced(to, req, resp)
+		countProduced(to, from.client(), req, resp)
 	case *mirror.ImportRequest:
 		resp, _ := resp.(*mirror.ImportResponse)
 		for i, p := range req.Partitions {
 			if resp != nil && i < len(resp.Partitions) && resp.Partitions[i].ErrorCode == 0 {
-				to.CountIn("", p.TopicID, record.Count(p.Batches), int64(len(p.Batches)))
+				to.CountIn(from.client(), "", p.TopicID, record.Count(p.Batches), int64(len(p.Batches)))
 			}
 		}
 	}
 	switch resp := resp.(type) {
 	case *kmsg.FetchResponse:
-		countFetched(to, m, resp)
+		countFetched(to, from.client(), &from.memory, resp)
 	case *kmsg.ShareFetchResponse:
-		countAcquired(to, resp)
+		countAcquired(to, from.client(), resp)
 	}
 }
 
 // countProduced counts the batches that the response acknowledges. With acks=0 it is nil, and a
 // failure would have closed the connection instead.
-func countProduced(to Traffic, req *kmsg.ProduceRequest, resp *kmsg.ProduceResponse) {
+func countProduced(to Traffic, client requests.Client, req *kmsg.ProduceRequest, resp *kmsg.ProduceResponse) {
 	accepted := acceptedPartitions(req, resp)
 	for _, t := range slices.Backward(req.Topics) { // a partition's last batch is the one that is stored
 		var records, bytes int64
@@ -59,7 +71,7 @@ func countProduced(to Traffic, req *kmsg.ProduceRequest, resp *kmsg.ProduceRespo
 				delete(accepted, key)
 			}
 		}
-		to.CountIn(t.Topic, t.TopicID, records, bytes)
+		to.CountIn(client, t.Topic, t.TopicID, records, bytes)
 	}
 }
 
@@ -98,7 +110,7 @@ func acceptedPartitions(req *kmsg.ProduceRequest, resp *kmsg.ProduceResponse) ma
 	return accepted
 }
 
-func countFetched(to Traffic, m *memory, resp *kmsg.FetchResponse) {
+func countFetched(to Traffic, client requests.Client, m *memory, resp *kmsg.FetchResponse) {
 	for i := range resp.Topics {
 		t := &resp.Topics[i]
 		var records, bytes int64
@@ -106,13 +118,13 @@ func countFetched(to Traffic, m *memory, resp *kmsg.FetchResponse) {
 			batches := t.Partitions[j].RecordBatches
 			records, bytes = records+m.recordsOf(batches), bytes+int64(m.sizeOf(batches))
 		}
-		to.CountOut(t.Topic, t.TopicID, records, bytes)
+		to.CountOut(client, t.Topic, t.TopicID, records, bytes)
 	}
 }
 
 // countAcquired counts the records that a ShareFetch response has acquired for its consumer. The response holds whole
 // batches, whose other records do not count.
-func countAcquired(to Traffic, resp *kmsg.ShareFetchResponse) {
+func countAcquired(to Traffic, client requests.Client, resp *kmsg.ShareFetchResponse) {
 	for i := range resp.Topics {
 		t := &resp.Topics[i]
 		var records, bytes int64
@@ -124,6 +136,6 @@ func countAcquired(to Traffic, resp *kmsg.ShareFetchResponse) {
 			}
 			records, bytes = records+min(offsets, record.Count(p.Records)), bytes+int64(len(p.Records))
 		}
-		to.CountOut("", t.TopicID, records, bytes)
+		to.CountOut(client, "", t.TopicID, records, bytes)
 	}
 }

@@ -22,10 +22,12 @@ import (
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/dispatch"
 	"github.com/iggykafka/gateway/core/handler"
+	"github.com/iggykafka/gateway/core/security"
 	"github.com/iggykafka/gateway/core/settings"
 	"github.com/iggykafka/gateway/core/topicconfig"
 	"github.com/iggykafka/gateway/internal/health/problem"
 	"github.com/iggykafka/gateway/internal/program/release"
+	"github.com/iggykafka/gateway/internal/requests"
 	"github.com/iggykafka/gateway/internal/topics/traffic"
 )
 
@@ -283,6 +285,9 @@ func demoMix() *console.Mix {
 // demoTraffic has counted for five minutes.
 func demoTraffic(t testing.TB, store traffic.Topics) *traffic.Meter {
 	m := traffic.NewMeter(store)
+	client := func(name, host string) requests.Client {
+		return requests.Client{}.Renew(security.User(name), name+"-1", host)
+	}
 	for interval := range 60 {
 		for _, topic := range []struct {
 			name                    string
@@ -292,8 +297,8 @@ func demoTraffic(t testing.TB, store traffic.Topics) *traffic.Meter {
 				return topic.perSecond * traffic.Interval.Seconds() * (1 + 0.3*math.Sin(float64(at)/7+topic.size) + 0.06*math.Sin(float64(at)*1.7))
 			}
 			in, out := records(interval), records(interval-1)*topic.groups
-			m.CountIn(topic.name, uuid.Nil, int64(in), int64(in*topic.size))
-			m.CountOut(topic.name, uuid.Nil, int64(out), int64(out*topic.size))
+			m.CountIn(client(topic.name+"-service", "/10.0.4.17"), topic.name, uuid.Nil, int64(in), int64(in*topic.size))
+			m.CountOut(client("billing", "/10.0.4.23"), topic.name, uuid.Nil, int64(out), int64(out*topic.size))
 		}
 		m.Sample(t.Context())
 	}

@@ -3,11 +3,10 @@ package traffic
 import (
 	"context"
 	"slices"
-	"sync"
 
 	"github.com/google/uuid"
 
-	"github.com/iggykafka/gateway/internal/scaleout"
+	"github.com/iggykafka/gateway/core/lists"
 	"github.com/iggykafka/gateway/internal/scaleout/peer"
 )
 
@@ -29,7 +28,12 @@ type Report struct {
 }
 
 // Rates is a [Flow] per second.
-type Rates struct{ RecordsIn, BytesIn, RecordsOut, BytesOut float64 }
+type Rates struct {
+	RecordsIn  float64 `json:"records_in_per_second"`
+	BytesIn    float64 `json:"bytes_in_per_second"`
+	RecordsOut float64 `json:"records_out_per_second"`
+	BytesOut   float64 `json:"bytes_out_per_second"`
+}
 
 func (f Flow) per(intervals int) Rates {
 	s := float64(max(intervals, 1)) * Interval.Seconds()
@@ -60,29 +64,6 @@ func (r *Report) add(share *Report) {
 	}
 }
 
-// listing is what a meter has seen of a gateway in the membership. A gateway that stops loses its counts. So reports
-// name it as Unknown for as long as their period includes its departure, even if it has come back.
-type listing struct {
-	present bool
-	leftAt  int // the interval in which it last left, counted from 1; or 0
-}
-
-// noteGateways updates the listings from the current membership. The caller holds mu.
-func (m *Meter) noteGateways() {
-	if m.gateways == nil {
-		return
-	}
-	now := m.gateways.Membership()
-	for id, l := range m.listed {
-		if _, present := now.Gateway(id); l.present && !present {
-			m.listed[id] = listing{leftAt: m.intervals + 1}
-		}
-	}
-	for _, g := range now.Gateways {
-		m.listed[g.ID] = listing{true, m.listed[g.ID].leftAt}
-	}
-}
-
 // own returns this gateway's share.
 func (m *Meter) own(q Query) *Report {
 	m.mu.Lock()
@@ -101,50 +82,20 @@ func (m *Meter) own(q Query) *Report {
 			r.LastMinute[q.Topic] = r.History.lastMinute()
 		}
 	}
-	m.noteGateways()
-	for id, l := range m.listed {
-		if l.leftAt > 0 && m.intervals-l.leftAt < period {
-			r.Unknown = append(r.Unknown, id)
-		}
-	}
+	r.Unknown = m.departed(period)
 	return r
 }
 
 // remoteShare asks another gateway for its own traffic.
 const remoteShare peer.Method[Query, Report] = "traffic.Share"
 
-// Serve lets other gateways include this one in their reports.
-func (m *Meter) Serve(peers *peer.Node) {
-	remoteShare.Handle(peers, func(_ context.Context, q Query) (Report, error) { return *m.own(q), nil })
-}
-
-// Report returns the sum over all active gateways. peers is nil if there are no others.
-func (m *Meter) Report(ctx context.Context, peers *scaleout.Router, q Query) *Report {
-	sum := m.own(q)
-	if m.gateways == nil {
-		return sum
-	}
-	members := m.gateways.Membership()
-	shares := make([]Report, len(members.Gateways))
-	var calls sync.WaitGroup
-	for i, g := range members.Gateways {
-		if g.ID == members.Self {
-			continue
-		}
-		shares[i].Unknown = []int32{g.ID}
-		if peers != nil {
-			calls.Go(func() {
-				if share, err := scaleout.Send(ctx, *peers, g.ID, remoteShare, q); err == nil {
-					shares[i] = share
-				}
-			})
-		}
-	}
-	calls.Wait()
+// Report returns the sum over all active gateways.
+func (m *Meter) Report(ctx context.Context, q Query) *Report {
+	total := m.own(q)
+	shares, unknown := gather(ctx, m, remoteShare, q)
 	for i := range shares {
-		sum.add(&shares[i])
+		total.add(&shares[i])
 	}
-	slices.Sort(sum.Unknown)
-	sum.Unknown = slices.Compact(sum.Unknown)
-	return sum
+	total.Unknown = lists.Set(append(total.Unknown, unknown...))
+	return total
 }

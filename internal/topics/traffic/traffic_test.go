@@ -41,28 +41,28 @@ func sample(t *testing.T, intervals int, meters ...*Meter) {
 
 func TestNameAndIDAreOneTopic(t *testing.T) {
 	m := NewMeter(&store{topics: []backend.Topic{orders, {Name: "idle", ID: uuid.UUID{2}}}})
-	m.CountIn("orders", uuid.Nil, 1, 10)
-	m.CountIn("", orders.ID, 2, 20)
-	m.CountOut("orders", orders.ID, 4, 40)
-	m.CountOut("idle", uuid.Nil, 0, 0)
+	m.CountIn(anyone, "orders", uuid.Nil, 1, 10)
+	m.CountIn(anyone, "", orders.ID, 2, 20)
+	m.CountOut(anyone, "orders", orders.ID, 4, 40)
+	m.CountOut(anyone, "idle", uuid.Nil, 0, 0)
 	require.Equal(t, []Total{{Flow{3, 30, 4, 40}, "orders", 70}}, m.Totals(t.Context()))
 }
 
 func TestATopicIsForgottenWithItsCounters(t *testing.T) {
 	s := &store{topics: ordersOnly}
 	m := NewMeter(s)
-	m.CountIn("", orders.ID, 1, 10)
-	m.CountIn("orders", uuid.Nil, 1, 10)
-	m.CountIn("never existed", uuid.Nil, 1, 10)
+	m.CountIn(anyone, "", orders.ID, 1, 10)
+	m.CountIn(anyone, "orders", uuid.Nil, 1, 10)
+	m.CountIn(anyone, "never existed", uuid.Nil, 1, 10)
 	require.Len(t, m.Totals(t.Context()), 1)
 
 	s.topics = []backend.Topic{{Name: "orders", ID: uuid.UUID{2}}}
-	m.CountIn("orders", uuid.Nil, 5, 50)
+	m.CountIn(anyone, "orders", uuid.Nil, 5, 50)
 	require.Equal(t, []Total{{Flow{RecordsIn: 5, BytesIn: 50}, "orders", 50}}, m.Totals(t.Context()), "a recreated topic begins at zero")
 
 	s.topics = nil
 	require.Empty(t, m.Totals(t.Context()))
-	for k := range m.counters.Range {
+	for k := range m.counters.byKey.Range {
 		t.Errorf("a counter is left for %v", k)
 	}
 }
@@ -70,10 +70,10 @@ func TestATopicIsForgottenWithItsCounters(t *testing.T) {
 func TestCountsOutlastAFailureOfTheStore(t *testing.T) {
 	s := &store{topics: ordersOnly}
 	m := NewMeter(s)
-	m.CountIn("orders", uuid.Nil, 1, 10)
+	m.CountIn(anyone, "orders", uuid.Nil, 1, 10)
 	sample(t, 1, m)
 	s.topics, s.err = nil, backend.ErrUnavailable
-	m.CountIn("orders", uuid.Nil, 2, 20)
+	m.CountIn(anyone, "orders", uuid.Nil, 2, 20)
 	require.EqualValues(t, 1, m.Totals(t.Context())[0].RecordsIn)
 	s.topics, s.err = ordersOnly, nil
 	require.EqualValues(t, 3, m.Totals(t.Context())[0].RecordsIn)
@@ -85,7 +85,7 @@ func TestNoCountIsLostWhileSampling(t *testing.T) {
 	for range 4 {
 		running.Go(func() {
 			for range 5000 {
-				m.CountIn("orders", uuid.Nil, 1, 2)
+				m.CountIn(anyone, "orders", uuid.Nil, 1, 2)
 			}
 		})
 		running.Go(func() { sample(t, 200, m) })
@@ -96,18 +96,18 @@ func TestNoCountIsLostWhileSampling(t *testing.T) {
 
 func TestRatesAndChart(t *testing.T) {
 	m := NewMeter(&store{topics: ordersOnly})
-	report := func() *Report { return m.Report(t.Context(), nil, Query{Topic: orders.ID}) }
+	report := func() *Report { return m.Report(t.Context(), Query{Topic: orders.ID}) }
 	require.Zero(t, report().Rates(orders.ID))
-	m.CountIn("orders", uuid.Nil, 600, 6000)
+	m.CountIn(anyone, "orders", uuid.Nil, 600, 6000)
 	sample(t, 1, m)
-	m.CountOut("orders", uuid.Nil, 60, 1200)
+	m.CountOut(anyone, "orders", uuid.Nil, 60, 1200)
 	sample(t, 1, m)
 	require.Equal(t, Rates{60, 600, 6, 120}, report().Rates(orders.ID), "ten seconds after the start")
 	in, out := report().Chart()
 	require.Equal(t, [][]float64{{120, 0}, {0, 12}}, [][]float64{in, out})
 
 	sample(t, 10, m)
-	require.Equal(t, Rates{10, 100, 1, 20}, m.Report(t.Context(), nil, Query{}).Rates(orders.ID))
+	require.Equal(t, Rates{10, 100, 1, 20}, m.Report(t.Context(), Query{}).Rates(orders.ID))
 	sample(t, 1, m)
 	require.Equal(t, Rates{RecordsOut: 1, BytesOut: 20}, report().Rates(orders.ID))
 	sample(t, historyIntervals, m)
@@ -133,13 +133,14 @@ func TestSumOverGateways(t *testing.T) {
 	nodes := map[int32]*peer.Node{1: peertest.Start(t), 2: peertest.Start(t), 3: peertest.Start(t)}
 	first := NewMeter(sharedStore{&store{topics: ordersOnly}, members})
 	second := NewMeter(&store{topics: ordersOnly})
-	second.Serve(nodes[2])
+	first.Join(scaleout.Router{Roles: addresses{nodes: nodes}, Peers: nodes[1], Timeout: time.Hour})
+	second.Join(scaleout.Router{Peers: nodes[2]})
 	report := func(topic uuid.UUID) *Report {
-		return first.Report(t.Context(), &scaleout.Router{Roles: addresses{nodes: nodes}, Peers: nodes[1], Timeout: time.Hour}, Query{topic})
+		return first.Report(t.Context(), Query{topic})
 	}
 	sample(t, rateIntervals, first) // the second has started later
-	first.CountIn("orders", uuid.Nil, 60, 600)
-	second.CountIn("orders", uuid.Nil, 120, 1200)
+	first.CountIn(anyone, "orders", uuid.Nil, 60, 600)
+	second.CountIn(anyone, "orders", uuid.Nil, 120, 1200)
 	sample(t, 1, first, second)
 	for _, topic := range []uuid.UUID{uuid.Nil, orders.ID} {
 		require.Equal(t, Rates{RecordsIn: 3, BytesIn: 30}, report(topic).Rates(orders.ID))
