@@ -14,7 +14,8 @@ type Config struct {
 	LagInterval time.Duration `config:"lag_interval"`
 	// TrafficTopicsMax is the maximum number of topics whose traffic is reported (default
 	// 1000; 0: none). A topic has four series. Over the limit, the topics with the fewest
-	// bytes in the last minute are omitted and counted. The console shows all topics.
+	// bytes in the last minute are omitted and counted. Sizes are reported for as many of the
+	// largest topics. The console shows all topics.
 	TrafficTopicsMax int `config:"traffic_topics_max,zero"`
 }
 

@@ -77,6 +77,8 @@ func (f *fake) LogDir(ctx context.Context) (backend.LogDir, error) {
 	return backend.LogDir{Total: 1000, Usable: -1}, ctx.Err()
 }
 
+func (f *fake) Sizes(context.Context, uuid.UUID) ([]int64, error) { return []int64{10, 20}, nil }
+
 // scrape returns what a collector shows of one metric, sorted.
 func scrape(t *testing.T, c prometheus.Collector, name string) []string {
 	t.Helper()
@@ -120,6 +122,7 @@ func TestLag(t *testing.T) {
 	require.Equal(t, []string{"0"}, scrape(t, s, "consumer_lag_omitted_groups"))
 	require.Equal(t, []string{"1"}, scrape(t, s, "topics"))
 	require.Equal(t, []string{"2"}, scrape(t, s, "partitions"))
+	require.Equal(t, []string{"orders 30"}, scrape(t, s, "topic_size_bytes"))
 	require.Equal(t, []string{"1000"}, scrape(t, s, "log_dir_bytes"))
 	require.Empty(t, scrape(t, s, "log_dir_usable_bytes"), "it is not known")
 	require.Equal(t, 1, f.looks, "scrapes share one look")

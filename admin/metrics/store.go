@@ -8,6 +8,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	dto "github.com/prometheus/client_model/go"
 
+	"github.com/iggykafka/gateway/internal/groups/lag"
 	"github.com/iggykafka/gateway/internal/util/tasks"
 )
 
@@ -15,14 +16,15 @@ import (
 // Whatever is not read by then is omitted.
 const storeTimeout = 2 * time.Second
 
-// stored collects the metrics that need a scan of the store: topics, disk space
-// and lag. Scrapes within the interval share one scan. It reports nothing
+// stored collects the metrics that need a scan of the store: topics with their sizes,
+// disk space and lag. Scrapes within the interval share one scan. It reports nothing
 // unless the store is running.
 type stored struct {
 	descriptions
 	store  store
 	shares shares
 	live   liveGroups
+	ages   *lag.Ages // nil if none are known
 	config Config
 	gate   tasks.Gate
 
@@ -30,14 +32,16 @@ type stored struct {
 	last   found
 	failed int
 	used   recency
+	sizes  sizes
 
-	topics, partitions, total, usable, omitted, took, errors *prometheus.Desc
+	topics, partitions, size, total, usable, omitted, took, errors *prometheus.Desc
 }
 
 func newStored(s store, c Config) *stored {
 	m := &stored{store: s, config: c}
 	m.topics = m.declare("topics", "Topics.")
 	m.partitions = m.declare("partitions", "Partitions of all topics.")
+	m.size = m.declare("topic_size_bytes", "Stored bytes of all partitions of a topic, for the metrics.traffic_topics_max largest topics.", "topic")
 	m.total = m.declare("log_dir_bytes", "Total size of the volume that holds the logs, if known.")
 	m.usable = m.declare("log_dir_usable_bytes", "Free space on the volume that holds the logs, if known.")
 	m.omitted = m.declare("consumer_lag_omitted_groups",
@@ -59,6 +63,9 @@ func (s *stored) Collect(out chan<- prometheus.Metric) {
 		out <- gauge(s.topics, float64(f.topics))
 		out <- gauge(s.partitions, float64(f.partitions))
 		out <- gauge(s.omitted, float64(f.lags.omitted))
+	}
+	for _, t := range f.sizes {
+		out <- gauge(s.size, float64(t.bytes), t.topic)
 	}
 	if f.dir != nil && f.dir.Total >= 0 {
 		out <- gauge(s.total, float64(f.dir.Total))
@@ -108,7 +115,7 @@ func (s *stored) look() (found, int, bool) {
 	if s.last.at.IsZero() || time.Since(s.last.at) >= s.config.LagInterval {
 		ctx, cancel := context.WithTimeout(ctx, storeTimeout)
 		defer cancel()
-		s.last = find(ctx, s.store, s.shares, s.live, &s.used, s.config.LagSeriesMax)
+		s.last = s.find(ctx)
 		if s.last.err != nil {
 			s.failed++
 		}

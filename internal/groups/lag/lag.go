@@ -4,6 +4,9 @@
 // A partition counts if the group has committed in its topic, or if a member subscribes to that topic
 // or holds a part of it. A share group is the exception: its lag follows from the state of its records,
 // so the partition's leader reports it.
+//
+// The lag in records follows from offsets alone. The lag in time, a group's age, needs the log: [Ages] measures it inside
+// the gateway, and a command gets it through [AskAges].
 package lag
 
 import (

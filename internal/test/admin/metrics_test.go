@@ -61,6 +61,8 @@ func busy(t testing.TB, opts ...fx.Option) (url string) {
 		require.NoError(t, fetches.Err())
 		n += fetches.NumRecords()
 	}
+	committing := client(kgo.ConsumeTopics("orders"), kgo.ConsumerGroup("shipping"), kgo.DisableAutoCommit())
+	require.NoError(t, committing.CommitRecords(ctx, committing.PollRecords(ctx, 1).Records()...))
 	_, err := kadm.NewClient(producer).CommitOffsets(ctx, "audit", func() kadm.Offsets {
 		var o kadm.Offsets = make(kadm.Offsets)
 		o.AddOffset("orders", 0, 4, -1)
