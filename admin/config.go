@@ -31,7 +31,7 @@ type Config struct {
 	// false). Profiling costs CPU time, and profiles reveal file names and
 	// command-line flags.
 	Pprof bool `config:"pprof"`
-	// SensitivePages controls whether the console shows record contents, ACLs, users and
+	// SensitivePages controls whether the console shows record contents, ACLs, users, clients and
 	// quotas: true, false or auto (default auto: with admin.basic_auth, or if admin.listen
 	// is a loopback address and the gateway has neither authentication nor an authorizer).
 	// With true and without admin.basic_auth, anyone who can open the console can

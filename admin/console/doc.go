@@ -57,7 +57,7 @@
 //     sent as text only if the registry says that there is no such subject, or if the user asks for that.
 //   - Without READ on _schemas, a record is decoded only with a schema of a topic that the user may read or write,
 //     or with one that such a schema refers to. A GUID must be in a subject of the record's own topic.
-//   - The package lag defines lag, as it does for the commands and the metrics.
+//   - The package lag defines lag and age, as it does for the commands and the metrics.
 //
 // # Access
 //

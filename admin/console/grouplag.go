@@ -85,6 +85,7 @@ func (gr groupReader) sharePositions(ctx context.Context, group string) ([]offse
 	for i, o := range offsets {
 		rows[i] = offsetRow{
 			Topic: o.Topic, Partition: backend.Partition{Topic: o.TopicID, Index: o.Partition}, Offset: o.StartOffset, Lag: o.Lag, kept: o.Kept, shared: true,
+			waiting: lag.SharePosition(group, o),
 		}
 	}
 	return rows, err
@@ -99,16 +100,22 @@ func (gr groupReader) loadLags(ctx context.Context, groups []groupRow, sorted bo
 	}
 	e := newEnds(gr.store, sorted)
 	for i := range groups {
-		rows, err := gr.positions(ctx, topics, groups[i].Group, groups[i].Type)
-		if err == nil {
-			err = loadEnds(ctx, e, rows)
-		}
+		rows, err := gr.loadRows(ctx, e, topics, groups[i])
 		if err != nil {
 			return err
 		}
 		groups[i].Lag = sum(e, rows)
 	}
 	return nil
+}
+
+// loadRows returns a group's positions, with their end offsets and lag.
+func (gr groupReader) loadRows(ctx context.Context, e *ends, topics topicIndex, g groupRow) ([]offsetRow, error) {
+	rows, err := gr.positions(ctx, topics, g.Group, g.Type)
+	if err != nil {
+		return nil, err
+	}
+	return rows, loadEnds(ctx, e, rows)
 }
 
 // loadEnds fills in the end offset and the lag of each row.

@@ -5,6 +5,7 @@ import (
 	"net/http"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/iggykafka/gateway/coordinator"
 )
@@ -32,6 +33,7 @@ type groupRow struct {
 	Type    string
 	Members int
 	Lag     totalLag
+	Age     age
 	Share   float64 // of the largest lag on the page
 }
 
@@ -40,6 +42,7 @@ var groupColumns = columns[groupRow]{
 	"state":   by(func(g groupRow) string { return stateWords[g.State] }),
 	"type":    by(func(g groupRow) string { return g.Type }),
 	"members": by(func(g groupRow) int { return g.Members }),
+	"age":     by(func(g groupRow) time.Duration { return g.Age.order() }),
 	"lag": by(func(g groupRow) int64 {
 		if g.Lag.Partitions == 0 {
 			return -1
@@ -63,24 +66,43 @@ func (gp groupPages) list(ctx context.Context, r *http.Request) (any, error) {
 	rows := groupRows(found)
 	p.Sort = groupColumns.requested(r, sortable{page: "page", initial: "name"})
 	p.Pager = paged(r, "groups", "page", len(rows), pageSize)
-	byLag := p.Sort.Column == "lag"
-	p.Groups, err = sortedPage(rows, groupColumns, p.Sort, p.Pager, p.Sort.Column == "members" || byLag, func(rows []groupRow) error {
-		if byLag {
-			return gp.groups.loadLags(ctx, rows, byLag)
-		}
-		return gp.groups.loadMembers(ctx, rows)
-	})
-	switch {
-	case err == nil && byLag:
-		err = gp.groups.loadMembers(ctx, p.Groups)
-	case err == nil:
-		err = gp.groups.loadLags(ctx, p.Groups, byLag)
-	}
-	if err != nil {
+	if p.Groups, err = gp.loadPage(ctx, rows, p.Sort, p.Pager); err != nil {
 		return nil, err
 	}
 	setShares(len(p.Groups), func(i int) (int64, *float64) { return p.Groups[i].Lag.Sum, &p.Groups[i].Share })
 	return p, nil
+}
+
+// loadPage returns the rows of a page. It loads the column that they are sorted by for all groups, and the others only for
+// those rows.
+func (gp groupPages) loadPage(ctx context.Context, all []groupRow, order sorting, page pager) ([]groupRow, error) {
+	loaders := []struct {
+		column string
+		load   func(ctx context.Context, rows []groupRow, sorted bool) error
+	}{
+		{"members", func(ctx context.Context, rows []groupRow, _ bool) error { return gp.groups.loadMembers(ctx, rows) }},
+		{"lag", gp.groups.loadLags},
+		{"age", gp.groups.loadAges},
+	}
+	for _, l := range loaders {
+		if l.column != order.Column {
+			continue
+		}
+		if err := l.load(ctx, all, true); err != nil {
+			return nil, err
+		}
+	}
+	groupColumns.sort(all, order)
+	rows := all[page.From:page.To]
+	for _, l := range loaders {
+		if l.column == order.Column {
+			continue
+		}
+		if err := l.load(ctx, rows, false); err != nil {
+			return nil, err
+		}
+	}
+	return rows, nil
 }
 
 func groupRows(groups []coordinator.Listing) []groupRow {

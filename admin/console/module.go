@@ -26,6 +26,7 @@ import (
 	"github.com/iggykafka/gateway/core/security"
 	"github.com/iggykafka/gateway/core/settings"
 	"github.com/iggykafka/gateway/core/topicconfig"
+	"github.com/iggykafka/gateway/internal/groups/lag"
 	"github.com/iggykafka/gateway/internal/groups/offsetsview"
 	"github.com/iggykafka/gateway/internal/health/problem"
 	"github.com/iggykafka/gateway/internal/program/devmode"
@@ -74,7 +75,7 @@ var Module = fx.Module("console", fx.Provide(
 			Transactions: Transactions{Coordinator: opt.Transactions, Topics: b}, Sensitive: s.sensitive(t), Traffic: opt.Traffic, Log: opt.Log,
 			Actions: s.actions(lc, t, d, scaleout.RolesOf(b), opt),
 		}
-		p := parts{registry: registry, replicas: opt.Replica, problems: problem.Of(b), dev: s.Dev.On, faults: opt.Faults, groupSettings: opt.GroupSettings}
+		p := parts{registry: registry, replicas: opt.Replica, problems: problem.Of(b), dev: s.Dev.On, faults: opt.Faults, groupSettings: opt.GroupSettings, ages: opt.Ages}
 		p.protected = func(t backend.Topic) bool { return store.IsProtected(b, t) }
 		p.registries = registryAddresses{builtin: opt.RegistryURL, configured: s.Admin.SchemaRegistry.URL}
 		if r, fetch := scaleout.RolesOf(b), sources.Sensitive.Fetch; r != nil && opt.Peers != nil && fetch != nil {
@@ -94,6 +95,7 @@ type optional struct {
 	Shares        coordinator.SharePartitions `optional:"true"`
 	GroupSettings coordinator.GroupSettings   `optional:"true"`
 	Traffic       *traffic.Meter              `optional:"true"`
+	Ages          *lag.Ages                   `optional:"true"`
 	Budget        *guard.Budget               `optional:"true"`
 	Peers         *peer.Node                  `optional:"true"`
 	Registry      *schemas.Local              `optional:"true"`

@@ -31,13 +31,13 @@ func (tp topicPages) groupsOf(ctx context.Context, e *ends, t backend.Topic, sho
 		m := tp.deployment.gateways.Membership()
 		g.MembersElsewhere = m.Controller != m.Self
 	}
-	var positions [][]offsetRow // of each listed group
+	var positions []groupOffsets // of each listed group
 	add := func(ctx context.Context, group, groupType string) error {
 		rows, err := tp.groups.positions(ctx, indexOf([]backend.Topic{t}), group, groupType)
 		rows = slices.DeleteFunc(rows, func(o offsetRow) bool { return o.Partition.Topic != t.ID })
 		if len(rows) > 0 && err == nil {
 			g.Groups = append(g.Groups, groupRow{Listing: coordinator.Listing{Group: group}, Type: groupType})
-			positions = append(positions, rows)
+			positions = append(positions, groupOffsets{group, rows})
 		}
 		return err
 	}
@@ -49,8 +49,11 @@ func (tp topicPages) groupsOf(ctx context.Context, e *ends, t backend.Topic, sho
 		return err
 	})
 	for i := 0; i < len(positions) && err == nil; i++ {
-		err = loadEnds(ctx, e, positions[i])
-		g.Groups[i].Lag = sum(e, positions[i])
+		err = loadEnds(ctx, e, positions[i].rows)
+		g.Groups[i].Lag = sum(e, positions[i].rows)
+	}
+	for i, a := range tp.groups.measureAges(ctx, e, positions...) {
+		g.Groups[i].Age = a
 	}
 	setShares(len(g.Groups), func(i int) (int64, *float64) { return g.Groups[i].Lag.Sum, &g.Groups[i].Share })
 	return g, err

@@ -26,6 +26,7 @@ type topicPages struct {
 	deployment deployment
 	subjects   subjectLinks
 	menu       actionMenu
+	showsNames func() bool // of clients
 }
 
 type topicsPage struct {
@@ -182,6 +183,7 @@ type topicPage struct {
 	ConfigSort            sorting
 	Actions               []actionLink
 	Charts                []trafficChart
+	Clients               *topicClients // nil if traffic is not counted
 	trafficNote
 	topicGroups
 	// Several is set if gateways share the partitions.
@@ -210,6 +212,7 @@ func (tp topicPages) topic(ctx context.Context, r *http.Request) (any, error) {
 		return nil, err
 	}
 	awaitTraffic := tp.deployment.askTraffic(ctx, t.ID)
+	awaitClients := tp.askClients(ctx, r, t.Name)
 	awaitSubjects := tp.subjects.ask(ctx, t.Name)
 	p := topicPage{Name: t.Name, ID: base64.RawURLEncoding.EncodeToString(t.ID[:]), Partitions: t.Partitions, Several: tp.deployment.gateways != nil}
 	p.Actions = tp.menu.topicLinks(ctx, t)
@@ -259,6 +262,7 @@ func (tp topicPages) topic(ctx context.Context, r *http.Request) (any, error) {
 	p.topicGroups, err = tp.groupsOf(ctx, e, t, shown)
 	p.GroupSort = groupColumns.sortAll(r, sortable{section: "committed", initial: "-lag"}, p.Groups)
 	p.Subjects = awaitSubjects()
+	p.Clients = awaitClients()
 	if report := awaitTraffic(); report != nil {
 		p.Charts, p.trafficNote = trafficCharts(report, t.ID), tp.deployment.trafficNote(report)
 	}

@@ -1,5 +1,5 @@
 // Package cli is the part of the command line that talks to a running cluster: records,
-// topics, groups, offsets, transactions, ACLs, users, quotas and schemas. Its commands are ordinary
+// topics, groups, clients, offsets, transactions, ACLs, users, quotas and schemas. Its commands are ordinary
 // Kafka clients, so they work against the gateway and against any Kafka broker.
 //
 // This package is for package app, which adds these commands to every program. It is not for plugins: the commands
@@ -78,7 +78,7 @@ func Commands() []string {
 }
 
 func commands(o *options) []*cobra.Command {
-	return []*cobra.Command{clusterCommands(o), topics(o), groups(o), offsets(o), transactions(o), produce(o), consume(o), acls(o), users(o), quotas(o), schemasFamily(o), rehearse(o), faultCommands(o), migration(), profiles(o)}
+	return []*cobra.Command{clusterCommands(o), topics(o), groups(o), clients(o), offsets(o), transactions(o), produce(o), consume(o), acls(o), users(o), quotas(o), schemasFamily(o), rehearse(o), faultCommands(o), migration(), profiles(o)}
 }
 
 // AddCommands adds this package's commands to the root of a tree. It also makes

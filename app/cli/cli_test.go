@@ -123,8 +123,17 @@ func (s *scenario) run(t *testing.T, args []string) string {
 	for _, v := range volatile {
 		out = v.pattern.ReplaceAllString(out, v.with)
 	}
-	return out
+	return withAges.ReplaceAllStringFunc(out, func(text string) string {
+		return padding.ReplaceAllString(knownAge.ReplaceAllString(text, "<age>"), "  ")
+	})
 }
+
+// Ages differ from run to run, and so do the widths of their columns. withAges matches the lines that have them.
+var (
+	withAges = regexp.MustCompile(`(?m)^age .*|^.* LAG +AGE\b.*(\n.+)*`)
+	knownAge = regexp.MustCompile(`\b(\d+m)?\d+s\b`)
+	padding  = regexp.MustCompile(` {2,}`)
+)
 
 func execute(t *testing.T, args ...string) (string, error) {
 	t.Helper()

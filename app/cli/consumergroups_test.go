@@ -34,10 +34,10 @@ func TestConsumerProtocolGroup(t *testing.T) {
 	require.NoError(t, err)
 
 	words := func(line string) string { return strings.Join(strings.Fields(run(line)), " ") }
-	require.Equal(t, "GROUP TYPE PROTOCOL STATE LAG g consumer consumer Stable 4", words("groups list"))
-	require.Equal(t, "group g state Stable protocol consumer/uniform type consumer epoch "+fmt.Sprint(joined.MemberEpoch)+" lag 4 "+
+	require.Regexp(t, "^GROUP TYPE PROTOCOL STATE LAG AGE g consumer consumer Stable 4 (-|<age>)$", words("groups list"))
+	require.Regexp(t, "^group g state Stable protocol consumer/uniform type consumer epoch "+fmt.Sprint(joined.MemberEpoch)+" lag 4 age (-|<age>) "+
 		"MEMBER INSTANCE CLIENT HOST ASSIGNED a - kgo /127.0.0.1 orders/0 orders/1 refunds/0 "+
-		"TOPIC PARTITION COMMITTED START END LAG MEMBER orders 0 2 0 5 3 a orders 1 - 0 0 0 a refunds 0 - 0 1 1 a", words("groups describe --all"))
+		"TOPIC PARTITION COMMITTED START END LAG AGE LAST-COMMIT MEMBER orders 0 2 0 5 3 <age> <age> ago a orders 1 - 0 0 0 - - a refunds 0 - 0 1 1 - - a$", words("groups describe --all"))
 	require.Contains(t, run("groups reset g --topic orders --to-latest --execute"), "has members")
 	require.Contains(t, run("groups forget g --topic orders"), "GROUP_SUBSCRIBED_TO_TOPIC")
 	require.Contains(t, run("groups delete g"), "NON_EMPTY_GROUP")

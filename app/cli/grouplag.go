@@ -20,16 +20,18 @@ import (
 // This file reads the offsets from which package lag computes the lag of groups.
 
 type lagRow struct {
-	Topic     string `json:"topic"`
-	Partition int32  `json:"partition"`
-	Committed int64  `json:"committed"`      // −1: no committed offset
-	Start     int64  `json:"start"`          // −1: unknown
-	End       int64  `json:"end"`            // −1: unknown
-	Lag       int64  `json:"lag"`            // −1: unknown
-	Kept      int64  `json:"kept,omitempty"` // the part of a share group's lag that has failed
-	Member    string `json:"member,omitempty"`
-	Error     string `json:"error,omitempty"`
-	failed    bool   // the lag is unknown because of an error that fails the command
+	Topic      string    `json:"topic"`
+	Partition  int32     `json:"partition"`
+	Committed  int64     `json:"committed"`      // −1: no committed offset
+	Start      int64     `json:"start"`          // −1: unknown
+	End        int64     `json:"end"`            // −1: unknown
+	Lag        int64     `json:"lag"`            // −1: unknown
+	Kept       int64     `json:"kept,omitempty"` // the part of a share group's lag that has failed
+	Age        age       `json:"age_ms"`         // −1: unknown
+	LastCommit time.Time `json:"last_commit,omitzero"`
+	Member     string    `json:"member,omitempty"`
+	Error      string    `json:"error,omitempty"`
+	failed     bool      // the lag is unknown because of an error that fails the command
 }
 
 func (l lagRow) name() string { return fmt.Sprintf("%s/%d", l.Topic, l.Partition) }
@@ -146,6 +148,7 @@ func (g *groupDetails) lagError() error {
 // listedLags is the lag that the lists of groups and topics show.
 type listedLags struct {
 	groups, topics map[string]int64 // by name; a topic's lag is that of its group that is furthest behind
+	details        groupDetailsList // of the groups that could be read
 	err            error            // why some are missing or too low
 }
 
@@ -160,7 +163,7 @@ func lagsForList(ctx context.Context, admin adminClient, list func(context.Conte
 	}
 	names, err := list(ctx)
 	found, failed := readGroups(ctx, admin, names)
-	lags := listedLags{groups: map[string]int64{}, topics: map[string]int64{}, err: simplifyError(err)}
+	lags := listedLags{groups: map[string]int64{}, topics: map[string]int64{}, details: found, err: simplifyError(err)}
 	for _, name := range slices.Sorted(maps.Keys(failed)) {
 		if err := failed[name]; !denied(err) && !errors.Is(err, kerr.GroupIDNotFound) {
 			lags.err = cmp.Or(lags.err, fmt.Errorf("%s: %w", name, err))

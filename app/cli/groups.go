@@ -31,15 +31,16 @@ type groupRow struct {
 	Type         string `json:"type"`
 	ProtocolType string `json:"protocol_type"`
 	State        string `json:"state"`
-	Lag          int64  `json:"lag"` // −1: unknown, or the group reads no partition
+	Lag          int64  `json:"lag"`    // −1: unknown, or the group reads no partition
+	Age          age    `json:"age_ms"` // −1: unknown
 }
 
 type groupRows []groupRow
 
 func (rows groupRows) table(t *table) {
-	t.row("GROUP", "TYPE", "PROTOCOL", "STATE", "LAG")
+	t.row("GROUP", "TYPE", "PROTOCOL", "STATE", "LAG", "AGE")
 	for _, r := range rows {
-		t.row(r.Group, r.Type, r.ProtocolType, r.State, formatNumber(r.Lag))
+		t.row(r.Group, r.Type, r.ProtocolType, r.State, formatNumber(r.Lag), r.Age)
 	}
 }
 
@@ -47,7 +48,7 @@ var groupStates = []string{"Unknown", "PreparingRebalance", "CompletingRebalance
 
 func groupsList(o *options) *cobra.Command {
 	var states []string
-	c := &cobra.Command{Use: "list", Short: "List all groups, with their lag", Args: none,
+	c := &cobra.Command{Use: "list", Short: "List all groups, with their lag in records and in time", Args: none,
 		Example: "  kafka-gateway groups list --state Stable,Empty",
 		RunE: o.runWithAdmin(func(ctx context.Context, admin adminClient, _ []string) (_ result, err error) {
 			for i := range states { // a broker lists nothing for a state that is misspelled
@@ -58,16 +59,18 @@ func groupsList(o *options) *cobra.Command {
 			// If only some brokers fail, the groups of the others are printed together with the error.
 			found, listErr := admin.ListGroups(ctx, states...)
 			lags := lagsForList(ctx, admin, func(context.Context) ([]string, error) { return found.Groups(), nil })
+			ageErr := addAges(ctx, admin, lags.details)
 			rows := groupRows{}
 			for _, g := range found.Sorted() {
-				rows = append(rows, groupRow{g.Group, g.GroupType, g.ProtocolType, g.State, lagIn(lags.groups, g.Group)})
+				rows = append(rows, groupRow{g.Group, g.GroupType, g.ProtocolType, g.State, lagIn(lags.groups, g.Group), lags.details.ageOf(g.Group)})
 			}
+			noted := withAgeNote(lags.noted(rows), ageErr)
 			// A gateway with groups.coordinator set to memory deletes a group when its last member leaves.
 			// Add a note that such groups are not listed.
 			if inMemory, _ := usesMemoryCoordinator(ctx, admin); inMemory && (len(states) == 0 || slices.Contains(states, "Empty")) {
-				return resultWithNote{lags.noted(rows), stoppedGroupsNote}, listErr
+				return resultWithNote{noted, stoppedGroupsNote}, listErr
 			}
-			return lags.noted(rows), listErr
+			return noted, listErr
 		})}
 	c.Flags().StringSliceVar(&states, "state", nil, "list only groups in these states, such as Stable,Empty")
 	return c
@@ -84,6 +87,7 @@ type groupDetails struct {
 	Members      []memberRow `json:"members"`
 	Offsets      []lagRow    `json:"offsets"`
 	Lag          int64       `json:"lag"`            // the sum over all partitions with a known lag
+	Age          age         `json:"age_ms"`         // of the oldest record that waits; −1: unknown
 	Kept         int64       `json:"kept,omitempty"` // the part of a share group's lag that has failed
 	// reads has the topics, the holders of their partitions, and the commits. addLag computes Offsets and Lag from it.
 	reads lag.Group
@@ -132,6 +136,7 @@ func (all groupDetailsList) table(t *table) {
 			t.row("epoch", g.Epoch)
 		}
 		t.row("lag", g.Lag)
+		t.row("age", g.Age)
 		if g.Kept > 0 {
 			t.row("kept", g.Kept)
 		}
@@ -141,9 +146,9 @@ func (all groupDetailsList) table(t *table) {
 		}
 		if len(g.Offsets) > 0 {
 			t.gap()
-			t.row("TOPIC", "PARTITION", "COMMITTED", "START", "END", "LAG", "MEMBER")
+			t.row("TOPIC", "PARTITION", "COMMITTED", "START", "END", "LAG", "AGE", "LAST-COMMIT", "MEMBER")
 			for _, l := range g.Offsets {
-				t.row(l.Topic, l.Partition, formatNumber(l.Committed), formatNumber(l.Start), formatNumber(l.End), formatNumber(l.Lag), l.Member)
+				t.row(l.Topic, l.Partition, formatNumber(l.Committed), formatNumber(l.Start), formatNumber(l.End), formatNumber(l.Lag), l.Age, formatAgo(l.LastCommit), l.Member)
 			}
 		}
 	}
@@ -205,7 +210,8 @@ func describeGroups(ctx context.Context, admin adminClient, names []string) (res
 	}
 	inParallel(len(details), func(i int) { details[i].markAwaited(ctx, admin) })
 	warning, err := hiddenCommitsWarning(ctx, admin, details)
-	return withWarning(details, warning), errors.Join(failures, err)
+	ageErr := addAges(ctx, admin, details)
+	return withAgeNote(withWarning(details, warning), ageErr), errors.Join(failures, err)
 }
 
 // groupsAtOnce is how many groups are read concurrently, so that many groups do not cost many round trips each.

@@ -66,7 +66,7 @@ func (f *groupFixture) requireLag(group, state string, lag int) {
 	f.t.Helper()
 	require.Contains(f.t, f.words("groups describe "+group), fmt.Sprintf(" lag %d ", lag))
 	if state != "No members" {
-		require.Regexp(f.t, fmt.Sprintf(`(?m)^%s .* %d$`, group, lag), f.run(f.t, []string{"groups", "list"}))
+		require.Regexp(f.t, fmt.Sprintf(`(?m)^%s .* %d +\S+$`, group, lag), f.run(f.t, []string{"groups", "list"}))
 	}
 	require.Contains(f.t, f.page("/console/group?name="+group), fmt.Sprintf(" %d lag in ", lag))
 	require.Contains(f.t, f.page("/console/groups"), fmt.Sprintf(" %s %s %d ", group, state, lag))
@@ -121,12 +121,13 @@ func TestStreamsGroup(t *testing.T) {
 		require.Zero(t, joined.ErrorCode)
 	}
 
-	require.Equal(t, "GROUP TYPE PROTOCOL STATE LAG app streams streams Stable 3 waiting streams streams NotReady -", f.words("groups list"))
+	require.Regexp(t, "^GROUP TYPE PROTOCOL STATE LAG AGE app streams streams Stable 3 (-|<age>) waiting streams streams NotReady - -$", f.words("groups list"))
 	require.Contains(t, f.words("groups describe app"), "MEMBER INSTANCE CLIENT HOST ASSIGNED ACTIVE STANDBY a - - - orders/0 orders/1 0_0 0_1 - "+
-		"TOPIC PARTITION COMMITTED START END LAG MEMBER orders 0 4 0 5 1 a orders 1 - 0 2 2 a")
+		"TOPIC PARTITION COMMITTED START END LAG AGE LAST-COMMIT MEMBER orders 0 4 0 5 1 <age> <age> ago a orders 1 - 0 2 2 - - a")
 	require.Contains(t, f.words("groups describe waiting"), "state NotReady")
 	f.requireLag("app", "Stable", 3)
-	require.Contains(t, f.page("/console/groups"), "app Stable 3 1 streams waiting Not ready")
+	require.Regexp(t, `app Stable 3 \w+ 1 streams waiting Not ready`, f.page("/console/groups"))
+	require.Contains(t, f.page("/metrics"), `kafka_gateway_consumer_subscribed{group="app",topic="orders"} 1`)
 	require.Contains(t, f.page("/console/group?name=app"), "process p orders Active tasks: 0: 0–1")
 	require.Contains(t, f.page("/metrics"), `kafka_gateway_groups{state="NotReady"} 1`)
 	require.Contains(t, f.page("/metrics"), `kafka_gateway_consumer_lag_records{group="app",partition="0",topic="orders"} 1`)
@@ -145,7 +146,7 @@ func TestShareGroup(t *testing.T) {
 			offsets.AddOffset("orders", 0, 1, -1)
 			_, err := kadm.NewClient(f.client).AlterShareGroupOffsets(t.Context(), "queue", offsets)
 			require.NoError(t, err)
-			require.Equal(t, "GROUP TYPE PROTOCOL STATE LAG queue share share Empty 4", f.words("groups list"))
+			require.Equal(t, "GROUP TYPE PROTOCOL STATE LAG AGE queue share share Empty 4 <age>", f.words("groups list"))
 			require.Contains(t, f.words("groups reset queue --shift-by 2 --execute"), "orders 0 1 3 reset")
 			f.requireLag("queue", "Empty", 2)
 			require.Contains(t, f.page("/metrics"), `kafka_gateway_consumer_lag_records{group="queue",partition="0",topic="orders"} 2`)
@@ -158,9 +159,9 @@ func TestShareGroup(t *testing.T) {
 				require.Zero(t, resp.ErrorCode)
 			}
 			heartbeat(0)
-			require.Contains(t, f.words("groups describe --all"), "lag 2 MEMBER INSTANCE CLIENT HOST ASSIGNED a - - - orders/0 orders/1 "+
-				"TOPIC PARTITION COMMITTED START END LAG MEMBER orders 0 3 0 5 2 a orders 1 - 0 2 - a")
-			require.Contains(t, f.page("/console/groups"), "queue Stable 2 1 share")
+			require.Regexp(t, "lag 2 age (-|<age>) MEMBER INSTANCE CLIENT HOST ASSIGNED a - - - orders/0 orders/1 "+
+				"TOPIC PARTITION COMMITTED START END LAG AGE LAST-COMMIT MEMBER orders 0 3 0 5 2 <age> - a orders 1 - 0 2 - - - a", f.words("groups describe --all"))
+			require.Regexp(t, `queue Stable 2 \d\w*s 1 share`, f.page("/console/groups"))
 			require.Contains(t, f.page("/console/group?name=queue"), "2 partitions orders 0–1 Share offsets")
 			require.Contains(t, f.words("groups reset queue --to-latest --execute"), "has members")
 			require.Contains(t, f.words("groups forget queue --topic orders"), "has members")
@@ -202,9 +203,9 @@ func TestDescribeAndTheConsoleShowKeptJobs(t *testing.T) {
 	worker.Close()
 	f.produce(t, "orders", 0, 1)
 
-	require.Contains(t, f.words("groups describe queue"), " lag 3 kept 2 ")
-	require.Regexp(t, `"lag": ?3, ?"kept": ?2`, f.words("groups describe queue --json"))
-	require.Contains(t, f.page("/console/group?name=queue"), " 3 lag in 2 partitions 2 kept after failures ")
+	require.Contains(t, f.words("groups describe queue"), " lag 3 age <age> kept 2 ")
+	require.Regexp(t, `"lag": ?3, ?"age_ms": ?\d+, ?"kept": ?2`, f.words("groups describe queue --json"))
+	require.Regexp(t, ` 3 lag in 2 partitions \w+ age of the oldest waiting record 2 kept after failures `, f.page("/console/group?name=queue"))
 }
 
 func TestIDWithBothKindsOfOffsets(t *testing.T) {

@@ -33,6 +33,7 @@ var requiredPermissions = map[string]string{
 	"groups reset":      "DESCRIBE on the group and on the topics, with --execute READ on both",
 	"groups delete":     "DELETE on the group",
 	"groups forget":     "DESCRIBE and DELETE on the group, and READ on the topics",
+	"clients list":      "DESCRIBE on the cluster, and on each topic to show",
 	"offsets list":      "DESCRIBE on each topic",
 	"produce":           "WRITE on the topic",
 	"consume":           "READ on the topics, and on the group with --group",

@@ -7,14 +7,19 @@ import (
 	"github.com/iggykafka/gateway/core/cluster"
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/core/settings"
+	"github.com/iggykafka/gateway/internal/groups/lag"
 	"github.com/iggykafka/gateway/internal/health/problem"
 	"github.com/iggykafka/gateway/internal/replication/replicastatus"
 	"github.com/iggykafka/gateway/internal/schemas/registryaddress"
+	"github.com/iggykafka/gateway/internal/topics/traffic"
 )
 
 // Module serves DescribeCluster.
 var Module = fx.Provide(func(p params) handler.Out {
-	return handler.Out{Handler: New(Params{Cluster: cluster.New(p.Backend, p.Node), replica: p.Replica, problems: problem.Of(p.Backend), registry: p.Registry})}
+	return handler.Out{Handler: New(Params{
+		Cluster: cluster.New(p.Backend, p.Node), replica: p.Replica, problems: problem.Of(p.Backend), registry: p.Registry,
+		ages: p.Ages, traffic: p.Traffic, topics: p.Backend,
+	})}
 })
 
 type params struct {
@@ -23,4 +28,6 @@ type params struct {
 	Node     *settings.Node
 	Replica  replicastatus.Reporter `optional:"true"`
 	Registry registryaddress.Source `optional:"true"`
+	Ages     *lag.Reporter          `optional:"true"`
+	Traffic  *traffic.Meter         `optional:"true"`
 }

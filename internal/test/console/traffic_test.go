@@ -60,7 +60,7 @@ func TestTrafficAndLagOfTopics(t *testing.T) {
 	rate := matches(` orders 12 \d+ MiB (\d+)/s`, words(list))[0]
 	require.Contains(t, words(topic), rate+" records per second in")
 	require.Len(t, strings.Fields(matches(`<polyline points="([^"]*)"`, topic)[1]), 60)
-	require.Contains(t, words(topic), "nightly-export 379,920 billing 37", "without billing's lag in payments")
+	require.Contains(t, words(topic), "nightly-export 379,920 unknown billing 37", "without billing's lag in payments")
 	require.NotContains(t, list+topic, "summed")
 }
 
