@@ -92,7 +92,7 @@ shutdown_drain: 25s
 
 # The memory available to all in-flight requests together, for large frames,
 # decoded request bodies and the estimated size of responses (default 512MiB).
-# The default is lowered to half of a cgroup memory limit if that is less. On a
+# That value is lowered to half of a cgroup memory limit if that is less. On a
 # machine with under 2.25 GiB, three quarters of its memory count as such a
 # limit. The first 64 KiB of each request are not counted. Up to one eighth of
 # the budget is reserved for reading pipelined requests ahead, as long as the
@@ -518,8 +518,8 @@ groups:
   # or a plugin's (default uniform).
   consumer_assignor: uniform
 
-  # The maximum number of groups (default 100000). A group that has only
-  # committed offsets at the start counts once a member joins it.
+  # The maximum number of groups in memory (default 100000). Near it, the
+  # longest-unused groups without members leave memory, and keep their offsets.
   max_groups: 100000
 
   # The maximum number of members in one group, including pending member IDs
@@ -543,8 +543,9 @@ groups:
   # limits the stored state of a group's members to 12 MiB.
   max_roster_bytes: 64MiB
 
-  # The maximum size of the state of all groups together (default 256MiB). The
-  # durable coordinator accepts no new group once seven eighths of it are used.
+  # The maximum size of the state of all groups together (default 256MiB). Near
+  # it, the longest-unused groups without members leave memory. On Iggy,
+  # committed offsets expire early if they alone exceed it.
   memory_budget: 256MiB
 
   # Controls whether each member's client ID and host are kept and returned by
@@ -554,10 +555,10 @@ groups:
   retain_client_identity: auto
 
   # How long committed offsets are kept after the last member leaves their group
-  # (default 0: until half of max_groups, of memory_budget or of the store's
-  # limit on offsets is used, and at least 168h). For a topic that no member
-  # subscribes to, the time counts from the commit (KIP-211). The memory
-  # coordinator never expires offsets.
+  # (default 0: a hundred years). For a topic that no member subscribes to, the
+  # time counts from the commit (KIP-211). When offsets have nearly filled their
+  # limit, the longest-unused groups lose them earlier, but none that was used
+  # in the last week. The memory coordinator never expires offsets.
   offsets_retention: 0s
 
   # The interval between scans for expired offsets (default 10m). It applies
@@ -633,11 +634,11 @@ admin:
   # command-line flags.
   pprof: false
 
-  # Controls whether the console shows record contents, ACLs, users and quotas:
-  # true, false or auto (default auto: with admin.basic_auth, or if admin.listen
-  # is a loopback address and the gateway has neither authentication nor an
-  # authorizer). With true and without admin.basic_auth, anyone who can open the
-  # console can read every topic.
+  # Controls whether the console shows record contents, ACLs, users, clients and
+  # quotas: true, false or auto (default auto: with admin.basic_auth, or if
+  # admin.listen is a loopback address and the gateway has neither
+  # authentication nor an authorizer). With true and without admin.basic_auth,
+  # anyone who can open the console can read every topic.
   sensitive_pages: auto
 
   # Lets the console produce records, create, change and delete topics, reset
@@ -696,8 +697,8 @@ metrics:
 
   # The maximum number of topics whose traffic is reported (default 1000; 0:
   # none). A topic has four series. Over the limit, the topics with the fewest
-  # bytes in the last minute are omitted and counted. The console shows all
-  # topics.
+  # bytes in the last minute are omitted and counted. Sizes are reported for as
+  # many of the largest topics. The console shows all topics.
   traffic_topics_max: 1000
 
 tracing:
