@@ -10,6 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/iggykafka/gateway/app"
 	"github.com/iggykafka/gateway/internal/test/sim"
@@ -21,7 +22,7 @@ func commitIn(t *testing.T, admin *kadm.Client, group, metadata string) {
 	require.NoError(t, admin.CommitAllOffsets(t.Context(), group, offsets.Offsets()))
 }
 
-func TestAbandonedGroupsNearlyReachALimit(t *testing.T) {
+func TestOnlyGroupsWithMembersNearlyReachALimit(t *testing.T) {
 	for name, spec := range map[string]sim.Spec{"embedded": embedded(), "active": specOf(sim.Active)} {
 		t.Run(name, func(t *testing.T) {
 			evaluate(t, func(t *testing.T, s *scraper) {
@@ -34,16 +35,20 @@ func TestAbandonedGroupsNearlyReachALimit(t *testing.T) {
 				client := d.Client()
 				defer client.Close()
 				admin := kadm.NewClient(client)
-				for i := range 4 {
+				for i := range 20 {
 					commitIn(t, admin, fmt.Sprint("job-", i), "")
 				}
-				s.expectNoneSoFar(6 * time.Minute) // with the group of the load, there are five
-				commitIn(t, admin, "job-4", "")
-				s.expect(6*time.Minute, "LimitNearlyReached")
-
-				deleted, err := admin.DeleteGroups(t.Context(), "job-0", "job-1")
+				_, err := admin.CreateTopic(t.Context(), 1, 1, nil, "idle")
 				require.NoError(t, err)
-				require.NoError(t, deleted.Error())
+				join := func(group string) *kgo.Client { return d.Client(kgo.ConsumerGroup(group), kgo.ConsumeTopics("idle")) }
+				for i := range 5 {
+					defer join(fmt.Sprint("service-", i)).Close()
+				}
+				s.expectNoneSoFar(6 * time.Minute)
+				sixth := join("service-5")
+				s.expect(7*time.Minute, "LimitNearlyReached")
+
+				sixth.Close()
 				s.expect(time.Minute)
 			})
 		})

@@ -165,12 +165,11 @@ func TestTheQuestionKnowsFromWhenRetentionCounts(t *testing.T) {
 	g := run(t, acting())
 	g.create(t, "orders", 1, &kgo.Record{Timestamp: time.Now().Add(-60 * 24 * time.Hour)})
 	const path = "edit-configs?name=orders"
-	// The default keeps this record for seven days. A retention that is set goes by its timestamp.
-	for _, retention := range []string{"7d", "30d"} {
-		g.submit(t, path, "set.retention.ms="+retention, http.StatusConflict, "loses its records whose timestamps are older")
-	}
-	g.submit(t, path, "set.retention.ms=90d", http.StatusOK, "is now 90 days")
-	g.submit(t, path, "was.retention.ms=90d&set.retention.ms=", http.StatusConflict, "may lose its records that were written longer ago")
+	// The default keeps this record for seven days, and so does every longer retention.
+	g.submit(t, path, "set.retention.ms=7d", http.StatusOK, "is now 7 days")
+	g.submit(t, path, "was.retention.ms=7d&set.retention.ms=6d", http.StatusConflict, "loses its records whose timestamps are older than that.")
+	g.submit(t, path, "was.retention.ms=7d&set.retention.ms=30d", http.StatusOK, "is now 30 days")
+	g.submit(t, path, "was.retention.ms=30d&set.retention.ms=", http.StatusConflict, "once they have been stored for a week")
 }
 
 func TestTheBackButtonFillsInNoForm(t *testing.T) {

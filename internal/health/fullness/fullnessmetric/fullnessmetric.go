@@ -9,7 +9,7 @@ import (
 
 const (
 	name = "kafka_gateway_limit_used_ratio"
-	help = "How much of a limit that all clients share is used, from 0 to 1: group_memory, groups, committed_offsets, share_groups, registry_versions or registry_bytes."
+	help = "How much of a limit that all clients share is used, from 0 to 1: group_memory, groups, committed_offsets, offsets_memory, share_groups, registry_versions or registry_bytes."
 )
 
 type collector struct {
