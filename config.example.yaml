@@ -5,12 +5,12 @@
 # 1.5GiB or 1GB. Zero is invalid unless the key's description gives it a
 # meaning. An unknown key prevents startup.
 
-# Changes defaults for a laptop or a test (default false). Groups start quickly
-# and stay listed, any replication factor is accepted, and data is in memory
-# unless storage.dir is set. The console shows records and acts without a login,
-# unless Kafka clients authenticate or are authorized. If listen has port 0, all
-# default ports are free ones. A line of JSON with all addresses follows the
-# ready line.
+# Changes defaults for a laptop or a test (default false). Groups start quickly,
+# writes are not synced, any replication factor is accepted, and data is in
+# memory unless storage.dir is set. The console shows records and acts without a
+# login, unless Kafka clients authenticate or are authorized. If listen has port
+# 0, all default ports are free ones. A line of JSON with all addresses follows
+# the ready line.
 dev: false
 
 # Lets tests add rules that fail, delay or disconnect requests, with

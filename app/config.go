@@ -35,8 +35,8 @@ import (
 // key in a section is written section.name. Each field's comment gives the unit, the default and
 // the meaning of zero. --help and config.example.yaml are generated from these comments.
 type Config struct {
-	// Dev changes defaults for a laptop or a test (default false). Groups start quickly and
-	// stay listed, any replication factor is accepted, and data is in memory unless
+	// Dev changes defaults for a laptop or a test (default false). Groups start quickly, writes
+	// are not synced, any replication factor is accepted, and data is in memory unless
 	// storage.dir is set. The console shows records and acts without a login, unless Kafka
 	// clients authenticate or are authorized. If listen has port 0, all default ports are free
 	// ones. A line of JSON with all addresses follows the ready line.

@@ -50,7 +50,7 @@ func Config(change func(*app.Config)) fx.Option {
 	return newOption(func(s *setup) { change(&s.config) })
 }
 
-// Dev gives the gateway the defaults of kafka-gateway --dev: groups stay listed when they stop, and
+// Dev gives the gateway the defaults of kafka-gateway --dev: writes are not synced, and
 // any replication factor is accepted. As with --dev, a Config that sets Storage.Dir selects the
 // embedded store, unless one sets Storage.Backend too.
 func Dev() fx.Option {
