@@ -37,7 +37,7 @@ func parseBookmark(commit backend.CommittedOffset) bookmark {
 	for entry := range strings.FieldsSeq(commit.Metadata) {
 		var gap, length int64
 		_, err := fmt.Sscanf(entry, "%d+%d", &gap, &length)
-		if err != nil || gap < 0 || length <= 0 || length > math.MaxInt64-b.end()-gap || gap > math.MaxInt64-b.end() {
+		if err != nil || gap < 0 || length <= 0 || gap > math.MaxInt64-b.end() || length > math.MaxInt64-b.end()-gap {
 			break
 		}
 		first := b.end() + gap

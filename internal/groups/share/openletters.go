@@ -6,6 +6,7 @@ import (
 	"errors"
 	"maps"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -14,6 +15,7 @@ import (
 	"github.com/iggykafka/gateway/core/cluster"
 	"github.com/iggykafka/gateway/internal/groups/failedjobs"
 	"github.com/iggykafka/gateway/internal/groups/share/window"
+	"github.com/iggykafka/gateway/internal/storage"
 )
 
 const (
@@ -74,12 +76,15 @@ func (o *openLetters) with(ctx context.Context, q queue, use func(letterIndexes)
 
 // find returns nil for a queue without bookmarks, which thus takes no memory.
 func (o *openLetters) find(ctx context.Context, q queue) (*queueLetters, error) {
-	if marks, err := o.bookmarks.of(ctx, q, nil); len(marks) == 0 {
+	marks, err := o.bookmarks.of(ctx, q, nil)
+	if err != nil {
 		return nil, err
 	}
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	if o.queues[q] == nil {
+	if len(marks) == 0 {
+		delete(o.queues, q)
+	} else if o.queues[q] == nil {
 		o.queues[q] = &queueLetters{busy: make(chan struct{}, 1), indexes: letterIndexes{}}
 	}
 	return o.queues[q], nil
@@ -169,20 +174,33 @@ func (o *openLetters) countAll(ctx context.Context, groups []string) error {
 	return err
 }
 
-// queuesOf returns the queues of some groups that have bookmarks.
+// queuesOf returns the queues of some groups that have bookmarks, and perhaps some that no longer do. It asks only for
+// the groups of dead-letter topics, so a gateway without failed jobs does not list its consumer groups.
 func (o *openLetters) queuesOf(ctx context.Context, groups []string) (map[queue]bool, error) {
 	if len(groups) == 0 {
 		return nil, nil
 	}
-	ids, err := o.log.OffsetGroups(ctx)
+	topics, err := o.log.AllTopics(ctx)
+	if err != nil {
+		return nil, err
+	}
 	queues := map[queue]bool{}
-	for _, id := range ids {
-		group, topic, isBookmark := failedjobs.OwnerOfBookmarks(id)
-		if _, exists := slices.BinarySearch(groups, group); isBookmark && exists {
-			queues[queue{group, topic}] = true
+	for _, letters := range topics {
+		if !strings.HasPrefix(letters.Name, DeadLetterPrefix) {
+			continue
+		}
+		ids, err := storage.GroupsOfTopic(ctx, o.log.Backend, letters.ID)
+		if err != nil {
+			return nil, err
+		}
+		for _, id := range ids {
+			group, topic, isBookmark := failedjobs.OwnerOfBookmarks(id)
+			if _, exists := slices.BinarySearch(groups, group); isBookmark && exists {
+				queues[queue{group, topic}] = true
+			}
 		}
 	}
-	return queues, err
+	return queues, nil
 }
 
 // countLive returns the number of a queue's open letters, or 0 if its topic is gone or is a mirror, where nobody can
