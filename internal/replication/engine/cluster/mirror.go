@@ -151,30 +151,6 @@ func (c *Cluster) CommitToMirrors(ctx context.Context, group string, offsets kad
 	return nil
 }
 
-// SetStartOffsets sets a share group's start offsets. The target refuses those of a mirror that has been promoted.
-func (c *Cluster) SetStartOffsets(ctx context.Context, group string, offsets kadm.Offsets, mirrors map[string]Mirror) error {
-	req := kmsg.AlterShareGroupOffsetsRequest{GroupID: group}
-	for name, partitions := range offsets {
-		t := kmsg.AlterShareGroupOffsetsRequestTopic{Topic: name}
-		mirror.Mark(&t.UnknownTags, mirrors[name].MirrorSource)
-		for _, o := range partitions {
-			t.Partitions = append(t.Partitions, kmsg.AlterShareGroupOffsetsRequestTopicPartition{Partition: o.Partition, StartOffset: o.At})
-		}
-		req.Topics = append(req.Topics, t)
-	}
-	resp, err := req.RequestWith(ctx, c.Client)
-	if err != nil {
-		return err
-	}
-	err = kerr.ErrorForCode(resp.ErrorCode)
-	for _, t := range resp.Topics {
-		for _, p := range t.Partitions {
-			err = cmp.Or(err, kerr.ErrorForCode(p.ErrorCode))
-		}
-	}
-	return err
-}
-
 // DeleteStartOffsets deletes all of a share group's start offsets in a mirror, unless that was promoted.
 func (c *Cluster) DeleteStartOffsets(ctx context.Context, group, topic, mirrorSource string) error {
 	req := kmsg.DeleteShareGroupOffsetsRequest{GroupID: group, Topics: []kmsg.DeleteShareGroupOffsetsRequestTopic{{Topic: topic}}}
