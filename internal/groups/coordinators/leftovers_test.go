@@ -2,6 +2,7 @@ package coordinators
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"testing"
 	"time"
@@ -95,15 +96,24 @@ func addLeftovers(t testing.TB, store backend.Backend, n int, state []byte, at f
 	ctx := t.Context()
 	topic, err := store.CreateTopic(ctx, backend.NewTopic{Name: "t", Partitions: 1})
 	require.NoError(t, err)
+	add := func(i int) error {
+		commit := backend.Commit{Partition: backend.Partition{Topic: topic.ID}, CommittedOffset: backend.CommittedOffset{CommitTime: at(i)}}
+		err := store.CommitOffsets(ctx, leftoverID(i), []backend.Commit{commit})
+		if err != nil || state == nil || i%2 == 0 {
+			return err
+		}
+		return store.SaveGroup(ctx, leftoverID(i), state)
+	}
 	var writes errgroup.Group
-	writes.SetLimit(1000) // so that they share syncs
+	writes.SetLimit(5000) // so that they share syncs
 	for i := range n {
 		writes.Go(func() error {
-			commit := backend.Commit{Partition: backend.Partition{Topic: topic.ID}, CommittedOffset: backend.CommittedOffset{CommitTime: at(i)}}
-			if err := store.CommitOffsets(ctx, leftoverID(i), []backend.Commit{commit}); err != nil || state == nil || i%2 == 0 {
-				return err
+			err := add(i)
+			for errors.Is(err, backend.ErrUnavailable) || errors.Is(err, backend.ErrOutcomeUnknown) { // Iggy is overloaded
+				time.Sleep(100 * time.Millisecond)
+				err = add(i)
 			}
-			return store.SaveGroup(ctx, leftoverID(i), state)
+			return err
 		})
 	}
 	require.NoError(t, writes.Wait())

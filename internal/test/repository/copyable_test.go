@@ -12,7 +12,7 @@ import (
 
 // notCopyable lists the handlers that may import internal packages.
 var notCopyable = []string{
-	"altersharegroupoffsets", "apiversions", "deletesharegroupoffsets", "describecluster", "describeconfigs", "describelogdirs",
+	"altersharegroupoffsets", "apiversions", "deletesharegroupoffsets", "describecluster", "describelogdirs",
 	"describesharegroupoffsets", "describeuserscramcredentials", "fetch", "importrecords", "produce",
 	"shareacknowledge", "sharefetch", "sharegroupheartbeat", "unregisterbroker",
 }
