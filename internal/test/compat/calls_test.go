@@ -44,9 +44,14 @@ func recordCalls(t *testing.T, _ program, dir string) {
 	writeLines(t, filepath.Join(dir, callsFile), describeCalls(t, *recordSource))
 }
 
+// unreadFields were sent by a release, but none of its gateways reads them from another.
+var unreadFields = []string{
+	"backend.CreateTopic response.Config.DefaultRetention: bool", // only the embedded store used it
+}
+
 func TestCallsBetweenGateways(t *testing.T) {
 	t.Parallel()
-	calls := describeCalls(t, "../../..")
+	calls := append(describeCalls(t, "../../.."), unreadFields...)
 	eachRecording(t, "peers", func(t *testing.T, dir string) {
 		require.Empty(t, missing(readLines(t, dir, callsFile), calls), "gateways of the release rely on these")
 	})
