@@ -30,7 +30,7 @@ type closer interface {
 // BenchmarkLeftovers measures a start, a scan for expired offsets and a listing, with the groups that jobs have left
 // behind, and a groups.memory_budget of 32 MiB. Run it with -benchtime 1x; see bench/README.md.
 func BenchmarkLeftovers(b *testing.B) {
-	for _, n := range []int{100_000, 1_000_000} {
+	for _, n := range []int{100_000, 500_000, 1_000_000} {
 		b.Run(fmt.Sprint("embedded/", n), func(b *testing.B) {
 			cfg := embedded.DefaultConfig()
 			cfg.Dir = b.TempDir()
