@@ -17,6 +17,8 @@ const (
 	moveTimeout = 3 * time.Second
 	// callTimeout bounds one call to a leader.
 	callTimeout = 10 * time.Second
+	// sizeTimeout bounds the calls of sizeCall for one topic, which a fetch waits for and can do without.
+	sizeTimeout = time.Second
 )
 
 const (
@@ -24,7 +26,19 @@ const (
 	resetCall     peer.Method[resetRequest, peer.Empty]           = "share.reset"
 	keptCall      peer.Method[keptRequest, []window.KeptRange]    = "share.kept"
 	settleCall    peer.Method[settleRequest, int64]               = "share.settle"
+	sizeCall      peer.Method[sizeRequest, sizeResponse]          = "share.topicSize"
 )
+
+// sizeRequest asks for partition.topicSize of any of a group's share partitions among some partitions of one topic.
+type sizeRequest struct {
+	Group      string
+	Partitions []backend.Partition
+}
+
+type sizeResponse struct {
+	Begun bool
+	Size  int32
+}
 
 // remotePosition is a Position on its way between gateways.
 type remotePosition struct {
@@ -62,6 +76,7 @@ func serve(node *peer.Node, l *local) {
 		}
 		return found, nil
 	})
+	sizeCall.Handle(node, l.sizeIn)
 	keptCall.Handle(node, l.kept)
 	settleCall.Handle(node, l.settle)
 	resetCall.Handle(node, func(ctx context.Context, r resetRequest) (peer.Empty, error) { return peer.Empty{}, l.reset(ctx, r) })
