@@ -44,8 +44,8 @@ var generalMutants = []mutant{
 		with("owners"), "two owners: partition",
 	},
 	{
-		"share lock ignored", "offeredTo",
-		"return s.state == available && ", "return (s.state == available || s.state == acquired && s.member != c.Member) && ",
+		"share lock ignored", "offers",
+		"if s.state != available || ", "if s.state != available && (s.state != acquired || s.member == c.Member) || ",
 		func(p plan) bool { return p.Queue }, "delivered while another member held it",
 	},
 	{
