@@ -14,6 +14,7 @@ import (
 
 	"github.com/iggykafka/gateway/admin/internal/viewer"
 	"github.com/iggykafka/gateway/core/backend"
+	"github.com/iggykafka/gateway/internal/groups/failedjobs"
 	"github.com/iggykafka/gateway/internal/protocol"
 )
 
@@ -59,6 +60,8 @@ func allActions(topics topicActions, groups groupActions, records recordActions)
 		{menuItem{"delete-topic", "Delete the topic", "topic", kmsg.ACLOperationDelete}, topics.loadTopic, (*actionPage).deleteTopic, topics.reportDeleted},
 		{menuItem{resetPath, "Reset offsets", "group", read}, groups.loadReset, (*actionPage).resetOffsets, reportReset},
 		{menuItem{"skip-record", "Skip a record", "group", ofRecord}, groups.loadSkip, (*actionPage).skipRecord, groups.reportSkipped},
+		{menuItem{retryPath, "Retry failed jobs", "group", ofRecord}, groups.loadJobs(failedjobs.Retry), (*actionPage).changeJobs, reportJobs(failedjobs.Retry, "retried")},
+		{menuItem{dropPath, "Drop failed jobs", "group", ofRecord}, groups.loadJobs(failedjobs.Drop), (*actionPage).changeJobs, reportJobs(failedjobs.Drop, "dropped")},
 		{menuItem{"delete-group", "Delete the group", "group", kmsg.ACLOperationDelete}, groups.loadDelete, (*actionPage).deleteGroup, groups.reportDeleted},
 	}
 }
@@ -87,6 +90,7 @@ type actionPage struct {
 	Configs topicConfigs
 	Group   groupPage
 	Reset   resetPlan
+	Jobs    *jobPlan
 	// Source is the record that is sent again or edited, if there is one.
 	Source  *sourceRecord
 	Schemas topicSchemas
@@ -187,7 +191,7 @@ func (p *actionPage) status() int {
 		return http.StatusOK
 	case isAny(p.Problem, kerr.ThrottlingQuotaExceeded):
 		return http.StatusTooManyRequests
-	case p.Question() != nil, isAny(p.Problem, errFormUsed, errFormExpired, errOtherTopic, errGroupMoved, errNotOriginal):
+	case p.Question() != nil, isAny(p.Problem, errFormUsed, errFormExpired, errOtherTopic, errGroupMoved, errJobsChanged, errNotOriginal):
 		return http.StatusConflict
 	case p.Uncertain(), isAny(p.Problem, backend.ErrUnavailable), kerr.IsRetriable(p.Problem):
 		return http.StatusServiceUnavailable

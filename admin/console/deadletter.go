@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/binary"
 	"errors"
+	"fmt"
 	"math"
 	"net/url"
 	"strconv"
@@ -26,17 +27,27 @@ type origin struct {
 	Copied bool
 }
 
-// letterTime is the parameter with which a link to an original passes on the timestamp of its dead letter.
-const letterTime = "letter-time"
+// timestampHeader has the timestamp of the original, in the dead letters of the gateway's share groups.
+const timestampHeader = "__dlq.errors.timestamp"
 
-var errNotOriginal = errors.New("this record is newer than the dead letter, so it is probably not the original; the topic may have been deleted and created again")
+// With one of these parameters, a link to an original passes on its timestamp, or else that of its dead letter.
+const (
+	originalTime = "original-time"
+	letterTime   = "letter-time"
+)
+
+var errNotOriginal = errors.New("probably not the original; the topic may have been deleted and created again")
 
 // checkOriginal returns an error if a dead letter has led to a record that it cannot be about. A letter names its
 // original only by topic name, partition and offset.
 func checkOriginal(query url.Values, e browse.Entry) error {
 	written, err := strconv.ParseInt(query.Get(letterTime), 10, 64)
 	if err == nil && e.Timestamp > written {
-		return errNotOriginal
+		return fmt.Errorf("this record is newer than the dead letter, so it is %w", errNotOriginal)
+	}
+	exact, err := strconv.ParseInt(query.Get(originalTime), 10, 64)
+	if err == nil && e.Timestamp != exact {
+		return fmt.Errorf("the dead letter names a record with another timestamp, so this is %w", errNotOriginal)
 	}
 	return nil
 }
@@ -53,7 +64,9 @@ func originOf(ctx context.Context, e browse.Entry) *origin {
 	}
 	if offset := headerNumber(lastHeader(e, prefix+"offset")); offset >= 0 && o.Partition >= 0 && viewer.May(ctx, read, viewer.Topic(topic)) {
 		o.original = recordQuery(topic, o.Partition, offset)
-		if e.Timestamp != browse.NoTimestamp {
+		if exact := headerNumber(lastHeader(e, timestampHeader)); exact >= 0 {
+			o.original.Set(originalTime, strconv.FormatInt(exact, 10))
+		} else if e.Timestamp != browse.NoTimestamp {
 			o.original.Set(letterTime, strconv.FormatInt(e.Timestamp, 10))
 		}
 		o.Link = linkWith("message", o.original)

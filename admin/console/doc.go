@@ -42,9 +42,10 @@
 //     or with a plugin's protocol. A plugin's authorizer counts like a built-in one.
 //   - The message browser reads through the Fetch handler of each partition's leader, and shows no records if a
 //     filter fails.
-//   - An action is one Kafka request through the dispatcher, or one for each leader to empty a topic. Only a
-//     POST from the console's own origin sends it. The console hides the links that a user cannot use, but that
-//     request decides. A throttled user's next action is refused until the throttle time has passed.
+//   - An action is one Kafka request through the dispatcher, or one for each leader to empty a topic, or one
+//     for each page of failed jobs. Only a POST from the console's own origin sends it. The console hides the
+//     links that a user cannot use, but that request decides. A throttled user's next action is refused until the
+//     throttle time has passed.
 //   - A form works once, and only while the topic IDs and the group's offsets are those that it was opened for.
 //     A success ends in a redirect. A failure shows the form again with what was typed, and posting the same form
 //     again only repeats that failure. Each gateway remembers its own last 10,000 forms. A post without a token,
@@ -101,6 +102,8 @@
 //   - A topic's page has the lag of up to 100 groups that read it, and checks up to 100 share groups.
 //   - A subject's page has 256 KiB of its schema, and as much of its changes. Only the subjects TOPIC-key and
 //     TOPIC-value link to a topic, and only a record with a schema ID, not a GUID, links to its version.
+//   - A group's page lists 50 failed jobs at a time. A retry or a drop begins no further step after 15 seconds, and
+//     says how many jobs are left. The overview names five queues with failed jobs, and asks the controller for them.
 //   - A group's page has its last 16 rebalances since the gateway started.
 //
 // The message browser lists 25 records, each with 256 bytes of its key, 2 KiB of its value, and 8 headers with

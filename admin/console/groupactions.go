@@ -15,6 +15,7 @@ import (
 
 	"github.com/iggykafka/gateway/admin/internal/viewer"
 	"github.com/iggykafka/gateway/core/backend"
+	"github.com/iggykafka/gateway/internal/groups/failedjobs"
 	"github.com/iggykafka/gateway/internal/groups/reset"
 	"github.com/iggykafka/gateway/internal/util/parse"
 )
@@ -70,7 +71,8 @@ type resetPlan struct {
 	Denied    int        // how many other topics the user may describe, but not reset
 	Choice    url.Values // the fields of the preview's form, which stay in the URL when the reset is posted
 	Rows      []reset.Step
-	skippedIn backend.Partition // only for a skip
+	Effect    *failedjobs.ResetEffect // only for a share group
+	skippedIn backend.Partition       // only for a skip
 }
 
 func (ga groupActions) loadReset(ctx context.Context, r *http.Request, p *actionPage) error {
@@ -78,17 +80,18 @@ func (ga groupActions) loadReset(ctx context.Context, r *http.Request, p *action
 		return err
 	}
 	p.Reset.Choice = r.URL.Query()
-	allowed := resettable(ctx, p.Reset.positions)
+	allowed := readable(ctx, p.Reset.positions)
 	p.Reset.Topics = topicsOf(allowed)
 	p.Reset.Denied = len(topicsOf(p.Reset.positions)) - len(p.Reset.Topics)
 	if p.Reset.Choice.Has("to") {
 		p.Reset.Rows, p.Problem = ga.previewReset(ctx, p, allowed)
 	}
+	p.Reset.Effect = ga.resetEffect(ctx, p)
 	return nil
 }
 
-// resettable returns the positions in the topics that the user may read, as a commit requires.
-func resettable(ctx context.Context, positions []offsetRow) []offsetRow {
+// readable returns the positions in the topics that the user may read, as any change of a group requires.
+func readable(ctx context.Context, positions []offsetRow) []offsetRow {
 	return slices.DeleteFunc(slices.Clone(positions), func(row offsetRow) bool { return !viewer.May(ctx, read, viewer.Topic(row.Topic)) })
 }
 
@@ -199,6 +202,7 @@ func (ga groupActions) loadSkip(ctx context.Context, r *http.Request, p *actionP
 	p.Reset.skippedIn = chosen[0].Partition
 	p.Basis.addPositions(p.Group, chosen)
 	p.Reset.Rows, p.Problem = ga.planReset(ctx, chosen, reset.Past(offset))
+	p.Reset.Effect = ga.resetEffect(ctx, p)
 	return nil
 }
 

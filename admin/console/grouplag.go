@@ -9,6 +9,7 @@ import (
 	"github.com/iggykafka/gateway/coordinator"
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/security"
+	"github.com/iggykafka/gateway/internal/groups/failedjobs"
 	"github.com/iggykafka/gateway/internal/groups/lag"
 )
 
@@ -84,7 +85,8 @@ func (gr groupReader) sharePositions(ctx context.Context, group string) ([]offse
 	rows := make([]offsetRow, len(offsets))
 	for i, o := range offsets {
 		rows[i] = offsetRow{
-			Topic: o.Topic, Partition: backend.Partition{Topic: o.TopicID, Index: o.Partition}, Offset: o.StartOffset, Lag: o.Lag, kept: o.Kept, shared: true,
+			Topic: o.Topic, Partition: backend.Partition{Topic: o.TopicID, Index: o.Partition}, Offset: o.StartOffset, Lag: o.Lag, shared: true,
+			failed:  failedjobs.Counts{Kept: o.Kept, OpenLetters: o.OpenLetters, Stopped: o.Stopped},
 			waiting: lag.SharePosition(group, o),
 		}
 	}
@@ -144,7 +146,7 @@ func sum(e *ends, rows []offsetRow) totalLag {
 	for _, row := range rows {
 		if row.Known {
 			l.Sum += row.Lag
-			l.Kept += row.kept
+			l.Kept += row.failed.Kept
 		} else if !e.asked(row.Partition) {
 			l.Left++
 		}

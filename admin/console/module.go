@@ -83,6 +83,9 @@ var Module = fx.Module("console", fx.Provide(
 		}
 		if r := scaleout.RolesOf(b); r != nil && opt.Peers != nil && s.Listener != nil {
 			adminURL.Handle(opt.Peers, func(context.Context, struct{}) (string, error) { return s.Listener.URL(), nil })
+			remoteFailedQueues.Handle(opt.Peers, func(ctx context.Context, _ struct{}) (failedQueues, error) {
+				return findFailedQueues(ctx, opt.Shares), nil
+			})
 			p.peers = &scaleout.Router{Roles: r, Peers: opt.Peers, Timeout: peerTimeout}
 		}
 		return newConsole(sources, p), nil

@@ -83,6 +83,7 @@ type overviewPage struct {
 	Traffic  throughput
 	Lagging  lagging
 	Open     *openTransactions // nil if unknown
+	Failed   failedQueues
 
 	topics []backend.Topic
 	groups []coordinator.Listing
@@ -93,7 +94,7 @@ type overviewPage struct {
 // Fine reports whether the page has checked for problems, and shows nothing that is wrong.
 func (p overviewPage) Fine() bool {
 	return p.Checked && p.Faults == 0 && len(p.Problems)+len(p.Unlisted) == 0 && p.Away == "" && (p.Replica == nil || len(p.Replica.Problems) == 0) &&
-		(p.Open == nil || p.Open.Long == nil) && p.Nodes.Reachable() == len(p.Nodes)
+		(p.Open == nil || p.Open.Long == nil) && p.Nodes.Reachable() == len(p.Nodes) && p.Failed.None()
 }
 
 // shownListener is one of several listeners.
@@ -133,12 +134,14 @@ func (op overviewPages) overview(ctx context.Context, r *http.Request) (any, err
 	if op.faults != nil {
 		p.Faults = op.faults.Active()
 	}
-	// These two may wait for other gateways, so they run beside the rest.
+	// These three may wait for other gateways, so they run beside the rest.
 	report, problems := op.deployment.askTraffic(ctx, uuid.Nil), make(chan []problem.Problem, 1)
 	p.Checked = p.Cluster && op.problems != nil
 	if p.Checked {
 		go func() { problems <- op.problems.ClusterProblems(ctx) }()
 	}
+	failed := make(chan failedQueues, 1)
+	go func(controller *onController) { failed <- op.failedQueues(ctx, controller) }(p.Elsewhere)
 	p.NodeSort = nodeColumns.sortAll(r, sortable{section: "storage", initial: "name"}, p.Nodes)
 	host, port := op.node.Address()
 	p.Registry, p.OtherRegistry = op.registries.builtinAt(host), op.registries.configured
@@ -181,6 +184,7 @@ func (op overviewPages) overview(ctx context.Context, r *http.Request) (any, err
 		p.Lagging = op.lagging(ctx, r, p.groups)
 	}
 	p.Traffic = op.throughput(r, report(), p.topics)
+	p.Failed = <-failed
 	if p.Checked {
 		for _, found := range <-problems {
 			if found.Kind == problem.Unknown {

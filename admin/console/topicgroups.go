@@ -99,7 +99,7 @@ func (tp topicPages) knownGroups(ctx context.Context, elsewhere bool) ([]coordin
 	if !elsewhere {
 		return tp.groups.allGroups(ctx)
 	}
-	names, err := tp.store.OffsetGroups(ctx)
+	names, err := tp.groups.offsetGroups(ctx)
 	listing := func(name string) coordinator.Listing { return coordinator.Listing{Group: name, State: offsetsOnly} }
 	return lists.Map(viewer.Filter(ctx, names, viewer.Group), listing), err
 }

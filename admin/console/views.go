@@ -60,7 +60,7 @@ func (v *views) byName(links openable) (_ map[string]*template.Template, err err
 
 func parseViews(now func() time.Time, links openable) (map[string]*template.Template, error) {
 	byName := map[string]*template.Template{}
-	frame, err := template.New("frame").Funcs(functions(now, links)).ParseFS(pages, "pages/frame.html", "pages/parts.html", "pages/records.html")
+	frame, err := template.New("frame").Funcs(functions(now, links)).ParseFS(pages, "pages/frame.html", "pages/parts.html", "pages/records.html", "pages/jobs.html")
 	if err != nil {
 		return nil, err
 	}

@@ -188,13 +188,18 @@ func (o *options) runWithAdmin(work action) func(*cobra.Command, []string) error
 		progress := terminal.StartProgress(c.ErrOrStderr(), "waiting for the cluster")
 		output, err := o.runAction(ctx, work, args)
 		progress.Stop()
-		err = o.explainError(c, err)
-		if output != nil {
-			err = errors.Join(o.print(c.OutOrStdout(), output), err)
-			o.printNotes(c.ErrOrStderr(), output)
-		}
-		return escaped(err)
+		return o.finish(c, output, err)
 	}
+}
+
+// finish prints a command's result, which may be nil, and returns its error for the user.
+func (o *options) finish(c *cobra.Command, output result, err error) error {
+	err = o.explainError(c, err)
+	if output != nil {
+		err = errors.Join(o.print(c.OutOrStdout(), output), err)
+		o.printNotes(c.ErrOrStderr(), output)
+	}
+	return escaped(err)
 }
 
 // runAction connects and runs the action. It retries while the group coordinator is not ready, and

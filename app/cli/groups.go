@@ -21,8 +21,9 @@ import (
 
 // groups returns the "groups" command, which only holds subcommands.
 func groups(o *options) *cobra.Command {
-	return family("groups", "List, describe, configure, reset and delete groups",
-		groupsList(o), groupsDescribe(o), groupsReset(o), groupsDelete(o), groupsForget(o), groupsConfigs(o), groupsAlter(o))
+	return family("groups", "List, describe, configure, reset and delete groups, and handle failed jobs",
+		groupsList(o), groupsDescribe(o), groupsReset(o), groupsDelete(o), groupsForget(o), groupsConfigs(o), groupsAlter(o),
+		groupsFailed(o), groupsRetry(o), groupsDrop(o))
 }
 
 // groupRow is a group in a list.

@@ -111,10 +111,13 @@ func groupsReset(o *options) *cobra.Command {
 		if err != nil {
 			return nil, err
 		}
-		if execute && isShareGroup {
+		switch {
+		case execute && isShareGroup:
 			err = alterShareOffsets(ctx, admin, args[0], plan)
-		} else if execute {
+		case execute:
 			err = commitOffsets(ctx, admin, args[0], plan)
+		case isShareGroup && stored.isShare():
+			return to.at.withTimeNote(withResetEffect(ctx, admin, args[0], plan)), nil
 		}
 		return to.at.withTimeNote(plan), err
 	})

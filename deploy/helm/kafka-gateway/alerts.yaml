@@ -335,20 +335,35 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $value | humanizePercentage }} of the limit {{ $labels.limit }} is used, which all clients share. Delete leftover groups or schemas."
+          summary: "{{ $value | humanizePercentage }} of the limit {{ $labels.limit }} is used, which all clients share. Delete leftover groups, share groups or schemas."
           runbook: docs/troubleshooting/alerts.md#kafkagatewaylimitnearlyreached
       - alert: KafkaGatewayShareRecordsDropped
         expr: increase(kafka_gateway_share_delivery_limit_records_total{outcome="dropped"}[1h]) > 0
         labels: {severity: warning}
         annotations:
-          summary: "A share group has dropped records that kept failing or that retention deleted, and no dead-letter topic has them. The log names the group, partition and offsets."
+          summary: "Retention has deleted a share group's unfinished jobs or open dead letters. The log names the group."
           runbook: docs/troubleshooting/alerts.md#kafkagatewaysharerecordsdropped
-      - alert: KafkaGatewayShareRecordsKept
-        expr: kafka_gateway_share_kept_records > 0
-        for: 15m
+      - alert: KafkaGatewayShareLettersOpen
+        expr: kafka_gateway_share_open_dead_letters > 0
+        for: 1m
         labels: {severity: warning}
         annotations:
-          summary: "Share groups keep {{ $value }} failed records, which wait for a later delivery or for their dead-letter topic. The log names the groups."
+          summary: "Share groups have {{ $value }} open dead letters. Fix the cause, and then run groups retry or groups drop."
+          runbook: docs/troubleshooting/alerts.md#kafkagatewaysharelettersopen
+      - alert: KafkaGatewaySharePartitionStopped
+        expr: kafka_gateway_share_stopped_partitions > 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "A share group keeps so many failed jobs that a partition delivers no new ones. The console's overview names it."
+          runbook: docs/troubleshooting/alerts.md#kafkagatewaysharepartitionstopped
+      # A job that keeps failing gets its dead letter after 16 minutes, so it does not raise this alert.
+      - alert: KafkaGatewayShareRecordsKept
+        expr: kafka_gateway_share_kept_records > 0
+        for: 30m
+        labels: {severity: warning}
+        annotations:
+          summary: "Share groups keep {{ $value }} failed records, which wait for a later delivery or for their dead letters. groups failed lists them."
           runbook: docs/troubleshooting/alerts.md#kafkagatewaysharerecordskept
       - alert: KafkaGatewayRebalanceStuck
         expr: kafka_gateway_groups{state="PreparingRebalance"} > 0

@@ -85,3 +85,14 @@ func (t Target) Plan(partitions []Partition) ([]Step, error) {
 	}
 	return steps, nil
 }
+
+// Offsets are the new offsets of a reset, by topic and partition.
+type Offsets map[string]map[int32]int64
+
+// Set adds the offset of a partition.
+func (o Offsets) Set(topic string, index int32, offset int64) {
+	if o[topic] == nil {
+		o[topic] = map[int32]int64{}
+	}
+	o[topic][index] = offset
+}

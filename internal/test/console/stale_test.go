@@ -1,6 +1,7 @@
 package console
 
 import (
+	"fmt"
 	"net/http"
 	"net/url"
 	"strings"
@@ -139,6 +140,27 @@ func TestADeadLetterDoesNotSendANewerRecord(t *testing.T) {
 	send := linkTo(t, g.page(t, "message?name=dead&partition=0&offset=1"), "Send the original to orders")
 	require.Contains(t, words(g.page(t, send)), "Value unrelated")
 	g.submit(t, send, "topic=orders", http.StatusOK, "at offset 1")
+}
+
+// A producer's clock may be ahead, and a copied record keeps its old timestamp.
+func TestADeadLetterWithATimestampSendsExactlyThatRecord(t *testing.T) {
+	t.Parallel()
+	g := run(t, acting())
+	produced := time.Now().Add(time.Minute)
+	g.create(t, "orders", 1, &kgo.Record{Value: []byte("v"), Timestamp: produced})
+	letter := func(original time.Time) *kgo.Record {
+		r := new(kgo.Record)
+		for name, value := range map[string]any{"topic": "orders", "partition": 0, "offset": 0, "timestamp": original.UnixMilli()} {
+			r.Headers = append(r.Headers, kgo.RecordHeader{Key: "__dlq.errors." + name, Value: fmt.Append(nil, value)})
+		}
+		return r
+	}
+	g.create(t, "dead", 1, letter(produced.Add(time.Second)), letter(produced))
+	send := func(offset string) string {
+		return linkTo(t, g.page(t, "message?name=dead&partition=0&offset="+offset), "Send the original to orders")
+	}
+	g.submit(t, send("0"), "topic=orders", http.StatusConflict, "another timestamp")
+	g.submit(t, send("1"), "topic=orders", http.StatusOK, "at offset 1")
 }
 
 func TestEditingIsForOneSourceTopic(t *testing.T) {

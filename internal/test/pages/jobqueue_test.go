@@ -1,15 +1,15 @@
 package pages_test
 
 import (
-	"fmt"
-	"strconv"
+	"regexp"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// checkJobRecipes follows the job queue's recipes that move a group or its dead letters.
+// checkJobRecipes follows the job queue's page with a worker that rejects a job, and later accepts it.
 func checkJobRecipes(t *testing.T, binary string) {
 	s, page := newSession(t, binary), taskPage(t, "job-queue")
 	lag := func() int64 {
@@ -17,43 +17,43 @@ func checkJobRecipes(t *testing.T, binary string) {
 		require.NoError(t, err)
 		return described["workers"].Offsets["jobs"][0].Lag
 	}
-	s.must(page.Block(t, "topics create jobs"))
-	s.must(page.Block(t, "topics create dlq.jobs"))
+	// work acknowledges the next job, and returns its value.
+	work := func(status kgo.AckStatus) string {
+		worker := s.client(kgo.ShareGroup("workers"), kgo.ConsumeTopics("jobs"))
+		defer worker.Close()
+		jobs := worker.PollFetches(t.Context()).Records()
+		require.Len(t, jobs, 1)
+		jobs[0].Ack(status)
+		require.NoError(t, worker.FlushAcks(t.Context()))
+		s.await("an empty queue", func() bool { return lag() == 0 })
+		return string(jobs[0].Value)
+	}
+	require.Contains(t, s.must(page.Block(t, "topics create jobs")), page.Block(t, "jobs  created"))
+	s.must(page.Block(t, "produce jobs"))
 	s.must(page.Block(t, "--to-earliest"))
+	require.EqualValues(t, 1, lag(), "a group that has never fetched has a lag")
+	require.Equal(t, "10", work(kgo.AckAccept))
 
-	// The registry would decode the second job. The last one stands for a job that was too large to copy.
-	s.must(`echo '"string"' > job.avsc; kafka-gateway schemas create jobs-value job.avsc`)
-	jobs := []*kgo.Record{
-		{Topic: "jobs", Key: []byte("key"), Value: []byte("text")},
-		{Topic: "jobs", Value: avro(1, "encoded")},
-		{Topic: "jobs", Value: []byte{0xff}},
-		{Topic: "jobs"},
-	}
-	require.NoError(t, s.client().ProduceSync(t.Context(), jobs...).FirstErr())
-	require.EqualValues(t, len(jobs), lag(), "a group that has never fetched has a lag")
+	s.must("echo bad | kafka-gateway produce jobs")
+	work(kgo.AckReject)
+	failed := page.Block(t, "groups failed")
+	words := func(text string) string { return strings.Join(strings.Fields(text), " ") }
+	shown := strings.ReplaceAll(regexp.QuoteMeta(words(page.Block(t, "NEXT-TRY"))), `\.\.\.`, `\S+`)
+	require.Regexp(t, "^"+shown+"$", words(s.must(failed)))
+	require.Contains(t, page, "`dlq.auto.jobs.letters`")
+	require.Len(t, s.records("dlq.auto.jobs.letters"), 1)
 
-	worker := s.client(kgo.ShareGroup("workers"), kgo.ConsumeTopics("jobs"))
-	for rejected := 0; rejected < len(jobs); {
-		fetches := worker.PollFetches(t.Context())
-		require.NoError(t, fetches.Err())
-		worker.MarkAcks(kgo.AckReject)
-		rejected += fetches.NumRecords()
-	}
-	require.NoError(t, worker.FlushAcks(t.Context()))
-	worker.Close()
-	s.await("the dead letters", func() bool { return lag() == 0 })
+	retry := page.Block(t, "groups retry")
+	s.must(page.Block(t, "topics create dlq.jobs"))
+	s.must(retry)
+	require.Equal(t, "bad", work(kgo.AckReject))
+	require.Equal(t, "bad\n", s.must("kafka-gateway consume dlq.jobs -o :end"))
+	s.must(retry)
+	require.Equal(t, "bad", work(kgo.AckAccept))
+	require.NotContains(t, s.must(failed), "jobs")
 
-	resend := page.Block(t, "letters.jsonl")
-	require.NotContains(t, s.must("exec 2>&1\n"+resend), "warning")
-	s.must(replace(t, resend, "-o :end", fmt.Sprintf("-o %d:end", len(jobs))))
-	lastOffset := s.must("jq -j --slurp 'last.offset' letters.jsonl")
-	require.Equal(t, strconv.Itoa(len(jobs)-1), lastOffset, "a run without new dead letters keeps the position")
-	var contents []record
-	for _, r := range s.records("jobs") {
-		contents = append(contents, record{Key: r.Key, Value: r.Value, ValueBase64: r.ValueBase64})
-	}
-	require.Equal(t, contents[:len(jobs)-1], contents[len(jobs):], "each job with a value is sent again, once")
-
-	s.must(page.Block(t, "--by-duration"))
-	require.EqualValues(t, len(contents), lag())
+	rewind := page.Block(t, "--by-duration")
+	require.Contains(t, s.must("exec 2>&1\n"+replace(t, rewind, " --execute", "")), "would run again: 2")
+	s.must(rewind)
+	require.EqualValues(t, 2, lag())
 }

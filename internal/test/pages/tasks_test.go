@@ -52,7 +52,6 @@ func checkTasks(t *testing.T, binary string) {
 	// Each function brings about what its page starts from.
 	for name, prepare := range map[string]func(terminal, pagetest.Page){
 		"configure":     func(s terminal, page pagetest.Page) { page.Save(s.t, s.dir, "gateway.yaml") },
-		"job-queue":     func(s terminal, _ pagetest.Page) { s.serve() },
 		"manage-topics": func(s terminal, _ pagetest.Page) { s.serve() },
 		"quotas":        func(s terminal, _ pagetest.Page) { s.serve() },
 		"reset-offsets": func(s terminal, _ pagetest.Page) {
