@@ -1,8 +1,11 @@
 package plugin
 
 import (
+	"context"
+
 	"github.com/iggykafka/gateway/coordinator"
 	"github.com/iggykafka/gateway/core/backend"
+	"github.com/iggykafka/gateway/internal/plugins/commitorder"
 )
 
 // BackendDecorator wraps the backend, usually in a struct that embeds next and overrides
@@ -10,7 +13,12 @@ import (
 //
 // The optional capabilities of next, such as backend.Mirrors, remain available through
 // backend.As. A decorator overrides a capability by implementing it, and only then intercepts its
-// calls. Fetch without copying is lost, and so is backend.Concurrent without the part [Concurrent].
+// calls. Fetch without copying is lost, and so are concurrent appends and reads without the part [Concurrent].
+//
+// A connection's commits share syncs behind every decorator whose CommitOffsets passes its context on. The next call may
+// begin once the store has queued the previous one. The call of next returns after the sync, and after the decorator has
+// returned from the connection's earlier commits. If a decorator calls next more than once for a commit, as for a retry,
+// the gateway stores the later commits in flight again, so that they keep their order.
 //
 // After a call has failed, the gateway probes the backend through its decorators every five seconds. To probe reads,
 // it repeats them. To probe appends, it sends a transactional batch without a backend.Guard, which the backend
@@ -33,11 +41,12 @@ func (d BackendDecorator) wrap(next backend.Backend, concurrent bool) backend.Ba
 	if d == nil {
 		return next
 	}
-	outer := d(next)
+	commits := new(commitorder.Decorator)
+	outer := d(&innerBackend{next, commits})
 	if outer == nil {
 		return nil
 	}
-	return &decoratedBackend{outer, next, concurrent}
+	return &decoratedBackend{outer, next, commits, concurrent}
 }
 
 func (d CoordinatorDecorator) wrap(next coordinator.Coordinator) coordinator.Coordinator {
@@ -56,21 +65,42 @@ func (d CoordinatorDecorator) wrap(next coordinator.Coordinator) coordinator.Coo
 type decoratedBackend struct {
 	backend.Backend
 	next       backend.Backend
+	commits    *commitorder.Decorator
 	concurrent bool // the plugin has the part Concurrent
 }
 
 // Concurrency implements backend.Concurrent. If self is not d, then a type that embeds d has inherited this method,
 // and that type has not opted in to concurrent calls.
 func (d *decoratedBackend) Concurrency(self backend.Logs) backend.Concurrency {
-	if own, _ := self.(*decoratedBackend); own != d || !d.concurrent {
+	if own, _ := self.(*decoratedBackend); own != d {
 		return backend.Concurrency{}
 	}
-	return backend.ConcurrencyOf(d.next)
+	inner := backend.ConcurrencyOf(d.next)
+	if d.concurrent {
+		return inner
+	}
+	return backend.Concurrency{Commits: inner.Commits}
+}
+
+func (d *decoratedBackend) CommitOffsets(ctx context.Context, group string, commits []backend.Commit) error {
+	return d.commits.Enter(ctx, d.Backend, group, commits)
 }
 
 func (d *decoratedBackend) Unwrap() []backend.Backend { return []backend.Backend{d.Backend, d.next} }
 
-// decoratedCoordinator is the same for coordinator.As.
+// innerBackend is the backend that a decorator gets as next.
+type innerBackend struct {
+	backend.Backend
+	commits *commitorder.Decorator
+}
+
+func (b *innerBackend) CommitOffsets(ctx context.Context, group string, commits []backend.Commit) error {
+	return b.commits.Write(ctx, b.Backend, group, commits)
+}
+
+func (b *innerBackend) Unwrap() backend.Backend { return b.Backend }
+
+// decoratedCoordinator is like decoratedBackend, for coordinator.As.
 type decoratedCoordinator struct {
 	coordinator.Coordinator
 	next coordinator.Coordinator

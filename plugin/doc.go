@@ -24,7 +24,8 @@
 // put its code into the response, or return an [ErrorResponse].
 //
 // Plugins are called concurrently for different connections, and for one request at a
-// time on each connection unless they have the part [Concurrent].
+// time on each connection unless they have the part [Concurrent]. The exception is a commit of offsets,
+// which may begin while earlier ones wait for their sync. A plugin still gets commits, and their results, in order.
 //
 // Code around Fetch or Produce turns off the features that would bypass it, such as share
 // groups. [Capability] lists them, and says how to keep them.

@@ -9,6 +9,7 @@ import (
 	"slices"
 
 	"github.com/prometheus/client_golang/prometheus"
+	"github.com/twmb/franz-go/pkg/kmsg"
 	"go.uber.org/dig"
 	"go.uber.org/fx"
 	"go.uber.org/zap"
@@ -38,6 +39,8 @@ var validName = regexp.MustCompile(`^[a-z][a-z0-9_]*$`)
 //     handler.Overlapping(h) if handler.Overlaps(original), or give a plugin the part plugin.Concurrent.
 //   - Code around or in place of Produce turns off imports, which migrate --offsets same needs. To keep them,
 //     list handler.Replacement or the plugin's name in mirror.exempt_plugins.
+//   - Code in place of OffsetCommit makes each commit wait for its own sync. To avoid that, use a plugin's
+//     middleware, or return handler.SharingSyncs(h) if handler.SharesSyncs(original).
 //
 // A plugin's name and its parts ShareGroups and Concurrent apply to its middleware and filters, but not to a
 // replacement that it provides. Your own Produce handler, added after gateway.Without, counts as a
@@ -46,7 +49,8 @@ type Capability int
 
 // Concurrent declares that a plugin may be called for several requests of one connection at once.
 // Without it, middleware or a filter for Produce makes Produce requests serial, and a
-// [BackendDecorator] also makes a fetch read one partition after another.
+// [BackendDecorator] also makes a fetch read one partition after another. Commits of offsets overlap
+// with or without it; see [Middleware] and [BackendDecorator].
 //
 // Middleware and filters still see requests in order, and a request begins only after the one
 // before it has reached the store. But the earlier call of next may not have returned by then.
@@ -221,7 +225,12 @@ func provideLink(tag string, constructor any) fx.Option {
 
 func linkMiddleware(p owner, tag string) fx.Option {
 	return provideLink(tag, func(m Middleware) chain.Link[handler.Handler] {
-		return p.link(func(next handler.Handler) handler.Handler { return m.wrap(p.name, next) })
+		return p.link(func(next handler.Handler) handler.Handler {
+			if !p.concurrent && next.Spec().Key == kmsg.OffsetCommit.Int16() {
+				return m.inCommitOrder().wrap(p.name, next)
+			}
+			return m.wrap(p.name, next)
+		})
 	})
 }
 
