@@ -217,11 +217,13 @@ func withResetEffect(ctx context.Context, admin adminClient, group string, plan 
 	for _, row := range plan {
 		starts.Set(row.Topic, row.Partition, row.After)
 	}
-	effect, err := failedjobs.PreviewReset(ctx, failedjobs.Client{Requestor: admin.kgoClient}, group, starts)
-	switch {
-	case errors.Is(err, failedjobs.ErrUnsupported):
+	client := failedjobs.Client{Requestor: admin.kgoClient}
+	// Kafka fails the query with UNKNOWN_SERVER_ERROR, so first find out whether the server knows of failed jobs.
+	if _, err := client.Counts(ctx, group); errors.Is(err, failedjobs.ErrUnsupported) {
 		return plan
-	case err != nil:
+	}
+	effect, err := failedjobs.PreviewReset(ctx, client, group, starts)
+	if err != nil {
 		return withWarning(plan, "the effect on finished and kept jobs is unknown: "+simplifyError(err).Error())
 	}
 	return resultWithNote{plan, fmt.Sprintf("finished jobs that would run again: %d; kept jobs that would be skipped, without a dead letter: %d", effect.Repeated, effect.SkippedKept)}
