@@ -98,7 +98,7 @@ func TestFailedJobsAreListedRetriedAndDropped(t *testing.T) {
 	q := newJobQueue(t)
 	q.reject(4)
 	require.Regexp(t, `^TOPIC PARTITION OFFSET STATE CAUSE DELIVERIES NEXT-TRY LETTER-TIME( jobs 0 [0-3] dead-letter rejected 1 - \S+Z){4}$`, q.words("groups failed workers"))
-	require.NotContains(t, q.words("groups list"), "__dlq")
+	require.NotContains(t, q.words("groups list")+q.words("groups describe --all"), "__dlq")
 
 	require.Equal(t, "JOBS COUNT STATE kept 0 would be retried dead letters 4 would be retried kafka-gateway: note: nothing was changed; add --execute",
 		q.words("groups retry workers --all"))

@@ -13,6 +13,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/iggykafka/gateway/internal/groups/failedjobs"
+
 	"github.com/iggykafka/gateway/internal/replication/engine/cluster"
 )
 
@@ -106,7 +108,9 @@ func (o *options) groupsWithOffsets(ctx context.Context, admin adminClient) (gro
 		return nil
 	})
 	for _, group := range committed {
-		groups = append(groups, group)
+		if !failedjobs.IsBookmarkGroup(group) {
+			groups = append(groups, group)
+		}
 	}
 	return groups, cmp.Or(err, ctx.Err())
 }
