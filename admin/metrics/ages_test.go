@@ -12,8 +12,8 @@ import (
 
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/record/recordtest"
-	"github.com/iggykafka/gateway/internal/groups/lag"
 	"github.com/iggykafka/gateway/internal/groups/failedjobs"
+	"github.com/iggykafka/gateway/internal/groups/lag"
 )
 
 // dated is a fake whose records in partition 0 have one timestamp. Its other partition cannot be read.
