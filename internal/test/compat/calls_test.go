@@ -47,6 +47,8 @@ func recordCalls(t *testing.T, _ program, dir string) {
 // unreadFields were sent by a release, but none of its gateways reads them from another.
 var unreadFields = []string{
 	"backend.CreateTopic response.Config.DefaultRetention: bool", // only the embedded store used it
+	"control.Renew request.Grace: int64",
+	"control.Renew request.JournalVersion: int",
 }
 
 func TestCallsBetweenGateways(t *testing.T) {
