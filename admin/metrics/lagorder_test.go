@@ -43,7 +43,7 @@ func (s *slowCommits) scan(t *testing.T, live map[string]string) []string {
 	groups, err := s.OffsetGroups(t.Context())
 	require.NoError(t, err)
 	s.reads = 0
-	order := s.used.order(t.Context(), s, live, groups)
+	order := s.used.order(t.Context(), s, live, groups, len(groups))
 	require.ElementsMatch(t, groups, order)
 	require.LessOrEqual(t, s.reads, readsPerScan)
 	return order
@@ -94,4 +94,38 @@ func TestDeletedGroupsAreForgotten(t *testing.T) {
 		require.Empty(t, s.scan(t, nil))
 		require.Empty(t, s.used.uses)
 	})
+}
+
+func TestOnlyTheGroupsThatWereUsedLastAreRemembered(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newAbandoned()
+		groups, err := s.OffsetGroups(t.Context())
+		require.NoError(t, err)
+		scan := func(live map[string]string) (order []string) {
+			for range 5 {
+				order = s.used.order(t.Context(), s, live, groups, 3)
+				require.Len(t, s.used.uses, 3+len(live))
+			}
+			return order
+		}
+		require.Equal(t, []string{"job-39", "job-38", "job-37"}, scan(nil))
+		s.commitNow("job-5")
+		require.Equal(t, []string{"job-7", "job-5", "job-39", "job-38"}, scan(map[string]string{"job-7": "classic"}))
+		require.Equal(t, []string{"job-7", "job-5", "job-39"}, scan(nil))
+	})
+}
+
+func TestForgottenGroupsCountAsOmitted(t *testing.T) {
+	s, used := newFake(), new(recency)
+	const groups, series = 2 * spareGroups, 10
+	for i := range groups {
+		s.commit(fmt.Sprint("job-", i), 1)
+	}
+	topics, err := s.AllTopics(t.Context())
+	require.NoError(t, err)
+	found, err := lagsOf(t.Context(), s, shares{}, liveGroups{}, used, nil, topics, series)
+	require.NoError(t, err)
+	require.Len(t, found.committed, series)
+	require.Equal(t, groups-series, found.omitted)
+	require.Len(t, used.uses, series+spareGroups)
 }
