@@ -289,7 +289,7 @@ func (c *Catalog) AlterTopic(ctx context.Context, id uuid.UUID, change func(map[
 		return err
 	}
 	defer end()
-	overrides, managed, err := t.alteration(change)
+	overrides, managed, err := t.alteration(c.deps.Configs, change)
 	if err != nil {
 		return err
 	}
