@@ -44,7 +44,8 @@ func (c *Coordinator) measureExcess() (excess float64, _ error) {
 		return 0, err
 	}
 	c.offsetsInMemory.Store(space.Memory)
-	if space.Used >= earlyExpiryAt {
+	// If other data alone has filled the limit that far, scan after scan would delete offsets without making room.
+	if space.Used >= earlyExpiryAt && space.Other < earlyExpiryAt {
 		excess = 1 - earlyExpiryDownTo/space.Used
 	}
 	if space.Memory > c.cfg.MemoryBudget {
@@ -61,8 +62,9 @@ func (c *Coordinator) earlyCutoff() (cutoff time.Time, _ error) {
 		return cutoff, err
 	}
 	byHour, total := map[int64]int64{}, int64(0) // in bytes; the keys are in Unix seconds
+	latest := c.clock.Now().Add(-spared)
 	err = c.eachGroup(func(g scanned) error {
-		last, bytes, err := c.lastUse(g)
+		last, bytes, err := c.lastUse(g, latest)
 		byHour[last.Truncate(time.Hour).Unix()] += bytes
 		total += bytes
 		return err
@@ -70,7 +72,7 @@ func (c *Coordinator) earlyCutoff() (cutoff time.Time, _ error) {
 	if err != nil {
 		return cutoff, err
 	}
-	toFree, latest := int64(excess*float64(total)), c.clock.Now().Add(-spared)
+	toFree := int64(excess * float64(total))
 	for _, hour := range slices.Sorted(maps.Keys(byHour)) {
 		end := time.Unix(hour, 0).Add(time.Hour)
 		if toFree <= 0 || end.After(latest) {
@@ -82,9 +84,13 @@ func (c *Coordinator) earlyCutoff() (cutoff time.Time, _ error) {
 	return cutoff, nil
 }
 
-// lastUse returns when a group last had a member or committed, and the size of its offsets.
-func (c *Coordinator) lastUse(g scanned) (last time.Time, bytes int64, _ error) {
+// lastUse returns when a group last had a member or committed, and the size of its offsets. For a group that has
+// committed after recent, it returns that commit, which saves decoding the group's state.
+func (c *Coordinator) lastUse(g scanned, recent time.Time) (last time.Time, bytes int64, _ error) {
 	bytes, lastCommit, err := c.meter.MeasureGroup(c.ctx, g.id)
+	if lastCommit.After(recent) {
+		return lastCommit, bytes, err
+	}
 	last = c.clock.Now()
 	c.inspect(g, func(s host.Summary) {
 		if s.Idle() {

@@ -32,6 +32,7 @@ type meteredLedger struct {
 	coordinatortest.Ledger
 	limit       int
 	memoryOfOne int64
+	other       int // the data besides offsets that counts towards the limit
 
 	mu         sync.Mutex
 	commits    map[string]time.Time
@@ -57,7 +58,7 @@ func (l *meteredLedger) kept() []string {
 
 func (l *meteredLedger) MeasureOffsets(context.Context) (fullness.OffsetSpace, error) {
 	n := len(l.kept())
-	return fullness.OffsetSpace{Used: fullness.Of(n, l.limit), Memory: int64(n) * l.memoryOfOne}, nil
+	return fullness.OffsetSpace{Used: fullness.Of(n+l.other, l.limit), Other: fullness.Of(l.other, l.limit), Memory: int64(n) * l.memoryOfOne}, nil
 }
 
 func (l *meteredLedger) MeasureGroup(_ context.Context, group string) (int64, time.Time, error) {
@@ -153,6 +154,36 @@ func TestOffsetsExpireEarlyOnlyNearTheirLimit(t *testing.T) {
 			})
 		})
 	}
+}
+
+// On Iggy, transactional IDs and all other metadata share the limit.
+func TestOffsetsDoNotExpireEarlyIfThatMakesNoRoom(t *testing.T) {
+	t.Parallel()
+	for other, kept := range map[int]int{900: 50, 830: 39} {
+		synctest.Test(t, func(t *testing.T) {
+			cfg, ledger := daily(), &meteredLedger{limit: 1000, other: other}
+			cfg.OffsetsCheckInterval = time.Minute
+			ledger.commitAged(50)
+			open(t, cfg, ledger)
+			for range 20 {
+				awaitScan(cfg)
+			}
+			require.Equal(t, aged(kept), ledger.kept(), "other data takes %d", other)
+		})
+	}
+}
+
+func TestTheMemoryOfOffsetsShowsBeforeTheFirstScan(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		cfg := daily()
+		ledger := &meteredLedger{limit: 1000, memoryOfOne: cfg.MemoryBudget / 8}
+		ledger.commitAged(16)
+		c := open(t, cfg, ledger)
+		synctest.Wait()
+		require.EqualValues(t, 2, c.Fullness()[fullness.OffsetsMemory])
+		require.Len(t, ledger.kept(), 16)
+	})
 }
 
 func TestTheLoadKeepsTheGroupsThatWereUsedLast(t *testing.T) {

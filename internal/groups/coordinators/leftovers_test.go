@@ -145,6 +145,19 @@ func TestTheMemoryBudgetLimitsOffsetsOnIggy(t *testing.T) {
 	})
 }
 
+func TestIggyTellsOtherMetadataFromGroups(t *testing.T) {
+	iggytest.EachVersion(t, func(t *testing.T, start iggytest.Start) {
+		store := openIggy(t, start(t))
+		const added = 100_000
+		require.NoError(t, store.ChangeEntries(t.Context(), format.KindOffsetsRetention, map[string][]byte{"filler": make([]byte, added)}))
+		require.NoError(t, store.SaveGroup(t.Context(), "large", make([]byte, added)))
+		addLeftovers(t, store, 1000, nil, func(int) time.Time { return time.Now() })
+		space, err := Ledger(store).(fullness.OffsetMeter).MeasureOffsets(t.Context())
+		require.NoError(t, err)
+		require.InEpsilon(t, added/float64(2*added+space.Memory), space.Other/space.Used, 0.05)
+	})
+}
+
 func TestTheMemoryBudgetDeletesNoOffsetsOnTheEmbeddedStore(t *testing.T) {
 	store := embeddedtest.Open(t)
 	c, kept := overfill(t, store)

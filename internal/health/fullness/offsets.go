@@ -9,6 +9,8 @@ const OffsetsMemory Limit = "offsets_memory"
 type OffsetSpace struct {
 	// Used is the ratio of [CommittedOffsets].
 	Used float64
+	// Other is the part of Used that stays when all groups are deleted. It is zero if offsets have the limit to themselves.
+	Other float64
 	// Memory is their size in bytes if the store keeps them all in memory, and otherwise zero.
 	Memory int64
 }
