@@ -124,6 +124,13 @@ type pending struct {
 	current bool
 }
 
+// origin is what the result of a search depends on. Many groups can have the same, as abandoned ones have at the log's
+// start. They share one search, so that they do not use up the budget of the others.
+type origin struct {
+	partition   backend.Partition
+	offset, end int64
+}
+
 // Measure returns the age at each position, or [UnknownAge]. A nil Ages knows none.
 func (a *Ages) Measure(ctx context.Context, effort Effort, positions []Position) []time.Duration {
 	ages := slices.Repeat([]time.Duration{UnknownAge}, len(positions))
@@ -134,10 +141,22 @@ func (a *Ages) Measure(ctx context.Context, effort Effort, positions []Position)
 	left := budget{until: now.Add(effort.time), bytes: effort.bytes}
 	ctx, cancel := context.WithDeadline(ctx, left.until.Add(readTimeout))
 	defer cancel()
+	results := map[origin]search{}
 	for _, p := range a.recall(positions, ages, now) {
-		err := errBudgetSpent
-		if effort.readsRecent || !p.current {
+		from := origin{p.Partition, p.search.next, p.End}
+		result, searched := results[from]
+		var err error
+		switch {
+		case searched:
+			result.start = p.search.start
+			p.search, p.searched = result, now
+		case effort.readsRecent || !p.current:
 			err = a.search(ctx, &p, &left)
+		default:
+			err = errBudgetSpent
+		}
+		if err == nil {
+			results[from] = p.search
 		}
 		ages[p.index] = a.conclude(p, err, now)
 	}

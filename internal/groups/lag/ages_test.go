@@ -4,6 +4,7 @@ import (
 	"context"
 	"math/rand/v2"
 	"slices"
+	"strconv"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -363,4 +364,27 @@ func TestFormatAge(t *testing.T) {
 	} {
 		require.Equal(t, want, FormatAge(age))
 	}
+}
+
+func TestGroupsAtOneOffsetShareASearch(t *testing.T) {
+	run(t, "abandoned groups before a frozen one", func(t *testing.T, f *fixture) {
+		f.begin(1)(false)
+		f.produce()
+		time.Sleep(time.Hour)
+		f.produce()
+		time.Sleep(time.Minute)
+		var positions []Position
+		for i := range 1000 {
+			p := f.position(0, 0)
+			p.Group = strconv.Itoa(i)
+			positions = append(positions, p)
+		}
+		positions = append(positions, f.position(0, 3))
+		f.delay = 10 * time.Millisecond
+		want := append(slices.Repeat([]time.Duration{time.Hour + time.Minute}, 1000), time.Minute)
+		require.Equal(t, want, f.ages.Measure(t.Context(), Periodic, positions))
+		require.Equal(t, 4, f.reads)
+		require.NotContains(t, f.ages.Measure(t.Context(), Periodic, positions), UnknownAge)
+		require.Equal(t, 4, f.reads, "each group keeps the result")
+	})
 }
