@@ -76,6 +76,7 @@ func (op overviewPages) lagging(ctx context.Context, r *http.Request, groups []c
 	rows := groupRows(groups)
 	l.Complete = op.groups.loadLags(ctx, rows, true) == nil && !slices.ContainsFunc(rows, func(g groupRow) bool { return g.Lag.Left > 0 })
 	l.Groups = largest(rows, func(g groupRow) int64 { return g.Lag.Sum })
+	_ = op.groups.loadAges(ctx, l.Groups, true) // after an error, the ages show as unknown
 	l.Sort = groupColumns.sortAll(r, sortable{section: "lagging", initial: "-lag"}, l.Groups)
 	return l
 }

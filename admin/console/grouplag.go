@@ -16,7 +16,7 @@ import (
 // totalLag is a group's total lag.
 type totalLag struct {
 	Sum        int64
-	Kept       int64 // the part of a share group's Sum that has failed
+	Failed     failedjobs.Counts // of a share group; its kept jobs are a part of Sum
 	Partitions int
 	// Left counts partitions that are not in the sum, because they exceed the
 	// page's limit or their leader has not responded.
@@ -144,9 +144,9 @@ func loadEnds(ctx context.Context, e *ends, rows []offsetRow) error {
 func sum(e *ends, rows []offsetRow) totalLag {
 	l := totalLag{Partitions: len(rows)}
 	for _, row := range rows {
+		l.Failed = l.Failed.Plus(row.failed)
 		if row.Known {
 			l.Sum += row.Lag
-			l.Kept += row.failed.Kept
 		} else if !e.asked(row.Partition) {
 			l.Left++
 		}

@@ -188,3 +188,14 @@ func TestAnOlderServerHasNoCommandsForFailedJobs(t *testing.T) {
 	}
 	require.Equal(t, "TOPIC PARTITION COMMITTED NEW STATE jobs 0 0 0 would be reset", q.words("groups reset workers --to-latest"))
 }
+
+func TestOpenLettersStandBesideTheAge(t *testing.T) {
+	t.Parallel()
+	q := newJobQueue(t)
+	q.reject(2)
+	q.words("groups reset audit --topic jobs --to-latest --execute")
+	require.Regexp(t, `^GROUP TYPE PROTOCOL STATE LAG AGE KEPT DEAD-LETTERS audit .* 0 0s - - workers share share \w+ 0 0s 0 2$`, q.words("groups list"))
+	require.Regexp(t, `"age_ms": 0 }, .* "age_ms": 0, "kept": 0, "open_letters": 2 }`, q.words("groups list --json"))
+	require.Contains(t, q.words("groups describe workers"), " lag 0 age 0s dead letters 2 ")
+	require.Contains(t, q.words("groups describe workers --json"), `"open_letters": 2`)
+}

@@ -3,8 +3,6 @@ package cli
 import (
 	"context"
 	"errors"
-	"slices"
-	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -100,15 +98,6 @@ func (g *groupDetails) setAges(ages []lag.PartitionAge) {
 		oldest.Add(found.Age, row.Lag)
 	}
 	g.Age = ageOf(oldest.Age())
-}
-
-// ageOf returns the age of a group in a sorted list.
-func (all groupDetailsList) ageOf(group string) age {
-	i, found := slices.BinarySearchFunc(all, group, func(g groupDetails, name string) int { return strings.Compare(g.Group, name) })
-	if !found {
-		return unknownAge
-	}
-	return all[i].Age
 }
 
 // withAgeNote adds a note to a result whose ages are incomplete because of err.

@@ -34,15 +34,41 @@ type groupRow struct {
 	State        string `json:"state"`
 	Lag          int64  `json:"lag"`    // −1: unknown, or the group reads no partition
 	Age          age    `json:"age_ms"` // −1: unknown
+	// The age leaves out a share group's failed jobs. Other groups have no such counts.
+	*failedCounts
 }
 
 type groupRows []groupRow
 
 func (rows groupRows) table(t *table) {
-	t.row("GROUP", "TYPE", "PROTOCOL", "STATE", "LAG", "AGE")
-	for _, r := range rows {
-		t.row(r.Group, r.Type, r.ProtocolType, r.State, formatNumber(r.Lag), r.Age)
+	hasQueues := slices.ContainsFunc(rows, func(r groupRow) bool { return r.failedCounts != nil })
+	row := func(cells []any, kept, letters string) {
+		if hasQueues {
+			cells = append(cells, kept, letters)
+		}
+		t.row(cells...)
 	}
+	row([]any{"GROUP", "TYPE", "PROTOCOL", "STATE", "LAG", "AGE"}, "KEPT", "DEAD-LETTERS")
+	for _, r := range rows {
+		failed := cmp.Or(r.failedCounts, &unknownFailures)
+		row([]any{r.Group, r.Type, r.ProtocolType, r.State, formatNumber(r.Lag), r.Age}, formatNumber(failed.Kept), formatNumber(failed.OpenLetters))
+	}
+}
+
+// rowOf returns the row of a listed group. What could not be read is unknown.
+func (l listedLags) rowOf(g kadm.ListedGroup) groupRow {
+	row := groupRow{Group: g.Group, Type: g.GroupType, ProtocolType: g.ProtocolType, State: g.State, Lag: lagIn(l.groups, g.Group), Age: unknownAge}
+	failed := unknownFailures
+	if i, found := slices.BinarySearchFunc(l.details, g.Group, func(d groupDetails, name string) int { return strings.Compare(d.Group, name) }); found {
+		row.Age = l.details[i].Age
+		if row.Lag >= 0 {
+			failed = failedCounts{l.details[i].Kept, l.details[i].OpenLetters}
+		}
+	}
+	if g.GroupType == "share" {
+		row.failedCounts = &failed
+	}
+	return row
 }
 
 var groupStates = []string{"Unknown", "PreparingRebalance", "CompletingRebalance", "Stable", "Dead", "Empty", "Assigning", "Reconciling", "NotReady"}
@@ -63,7 +89,7 @@ func groupsList(o *options) *cobra.Command {
 			ageErr := addAges(ctx, admin, lags.details)
 			rows := groupRows{}
 			for _, g := range found.Sorted() {
-				rows = append(rows, groupRow{g.Group, g.GroupType, g.ProtocolType, g.State, lagIn(lags.groups, g.Group), lags.details.ageOf(g.Group)})
+				rows = append(rows, lags.rowOf(g))
 			}
 			noted := withAgeNote(lags.noted(rows), ageErr)
 			// A gateway with groups.coordinator set to memory deletes a group when its last member leaves.
@@ -90,6 +116,8 @@ type groupDetails struct {
 	Lag          int64       `json:"lag"`            // the sum over all partitions with a known lag
 	Age          age         `json:"age_ms"`         // of the oldest record that waits; −1: unknown
 	Kept         int64       `json:"kept,omitempty"` // the part of a share group's lag that has failed
+	// OpenLetters counts a share group's open dead letters, which are no part of its lag. It is −1 if it is unknown.
+	OpenLetters int64 `json:"open_letters,omitempty"`
 	// reads has the topics, the holders of their partitions, and the commits. addLag computes Offsets and Lag from it.
 	reads lag.Group
 }
@@ -140,6 +168,9 @@ func (all groupDetailsList) table(t *table) {
 		t.row("age", g.Age)
 		if g.Kept > 0 {
 			t.row("kept", g.Kept)
+		}
+		if g.OpenLetters != 0 {
+			t.row("dead letters", formatNumber(g.OpenLetters))
 		}
 		if len(g.Members) > 0 {
 			t.gap()

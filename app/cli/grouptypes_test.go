@@ -66,7 +66,7 @@ func (f *groupFixture) requireLag(group, state string, lag int) {
 	f.t.Helper()
 	require.Contains(f.t, f.words("groups describe "+group), fmt.Sprintf(" lag %d ", lag))
 	if state != "No members" {
-		require.Regexp(f.t, fmt.Sprintf(`(?m)^%s .* %d +\S+$`, group, lag), f.run(f.t, []string{"groups", "list"}))
+		require.Regexp(f.t, fmt.Sprintf(`(?m)^%s( +\S+){3} +%d `, group, lag), f.run(f.t, []string{"groups", "list"}))
 	}
 	require.Contains(f.t, f.page("/console/group?name="+group), fmt.Sprintf(" %d lag in ", lag))
 	require.Contains(f.t, f.page("/console/groups"), fmt.Sprintf(" %s %s %d ", group, state, lag))
@@ -146,7 +146,7 @@ func TestShareGroup(t *testing.T) {
 			offsets.AddOffset("orders", 0, 1, -1)
 			_, err := kadm.NewClient(f.client).AlterShareGroupOffsets(t.Context(), "queue", offsets)
 			require.NoError(t, err)
-			require.Equal(t, "GROUP TYPE PROTOCOL STATE LAG AGE queue share share Empty 4 <age>", f.words("groups list"))
+			require.Equal(t, "GROUP TYPE PROTOCOL STATE LAG AGE KEPT DEAD-LETTERS queue share share Empty 4 <age> 0 0", f.words("groups list"))
 			require.Contains(t, f.words("groups reset queue --shift-by 2 --execute"), "orders 0 1 3 reset")
 			f.requireLag("queue", "Empty", 2)
 			require.Contains(t, f.page("/metrics"), `kafka_gateway_consumer_lag_records{group="queue",partition="0",topic="orders"} 2`)
@@ -204,6 +204,10 @@ func TestDescribeAndTheConsoleShowKeptJobs(t *testing.T) {
 	f.produce(t, "orders", 0, 1)
 
 	require.Contains(t, f.words("groups describe queue"), " lag 3 age <age> kept 2 ")
+	require.Regexp(t, ` queue share share \w+ 3 <age> 2 0$`, f.words("groups list"))
+	for _, list := range []string{"/console/", "/console/groups", "/console/topic?name=orders"} {
+		require.Regexp(t, ` 3 \d\w*s 2 kept `, f.page(list), list)
+	}
 	require.Regexp(t, `"lag": ?3, ?"age_ms": ?\d+, ?"kept": ?2`, f.words("groups describe queue --json"))
 	require.Regexp(t, ` 3 lag in 2 partitions \w+ age of the oldest waiting record 2 kept after failures `, f.page("/console/group?name=queue"))
 }

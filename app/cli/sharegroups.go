@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/iggykafka/gateway/core/groupapi"
+	"github.com/iggykafka/gateway/internal/groups/failedjobs"
 )
 
 // findShareGroup returns a share group (KIP-932), or nil for any other group.
@@ -53,31 +54,52 @@ func describeShareGroup(ctx context.Context, admin adminClient, name string) (*g
 		partitions.Merge(m.Assignment)
 	}
 	details.reads.Subscribe(partitions.Topics()...)
+	var failed failedjobs.Counts
 	for _, topic := range partitions.Sorted() {
 		for _, p := range topic.Partitions {
 			row := lagRow{Topic: topic.Topic, Partition: p, Committed: -1, Lag: -1}
 			if o, ok := offsets[topic.Topic][p]; o.Err != nil {
 				row.setError(o.Err)
+				failed.OpenLetters = -1
 			} else if ok {
-				row.Committed, row.Lag, row.Kept = o.StartOffset, o.Lag, o.kept
-				details.Kept += o.kept
+				row.Committed, row.Lag, row.Kept = o.StartOffset, o.Lag, o.failed.Kept
+				failed = failed.Plus(o.failed)
 			}
 			details.Offsets = append(details.Offsets, row)
 		}
 	}
+	details.Kept, details.OpenLetters = failed.Kept, failed.OpenLetters
 	return details, nil
 }
 
-// shareOffset is a share group's position in a partition. Only a gateway reports kept records.
+// failedCounts are the numbers of a share group's failed jobs. Each is −1 if it is unknown.
+type failedCounts struct {
+	Kept        int64 `json:"kept"`
+	OpenLetters int64 `json:"open_letters"`
+}
+
+var unknownFailures = failedCounts{-1, -1}
+
+// shareOffset is a share group's position in a partition.
 type shareOffset struct {
 	kadm.ShareOffset
-	kept int64
+	failed failedjobs.Counts
+}
+
+// failedIn returns the failed jobs in a partition. Kafka and older gateways do not count open dead letters.
+func failedIn(p *kmsg.DescribeShareGroupOffsetsResponseGroupTopicPartition) failedjobs.Counts {
+	counts, err := failedjobs.CountsTag.In(&p.UnknownTags)
+	if err != nil || counts == nil {
+		return failedjobs.Counts{Kept: groupapi.KeptIn(p), OpenLetters: -1}
+	}
+	return *counts
 }
 
 // shareOffsets returns a share group's positions by topic and partition. It bypasses kadm, which drops tagged fields.
 func shareOffsets(ctx context.Context, admin adminClient, group string) (map[string]map[int32]shareOffset, error) {
 	req := kmsg.NewPtrDescribeShareGroupOffsetsRequest()
 	req.Groups = []kmsg.DescribeShareGroupOffsetsRequestGroup{{GroupID: group}}
+	failedjobs.DetailsTag.Set(&req.Groups[0].UnknownTags, failedjobs.Details{Counts: true})
 	resp, err := req.RequestWith(ctx, admin.kgoClient)
 	if err != nil {
 		return nil, err
@@ -91,7 +113,7 @@ func shareOffsets(ctx context.Context, admin adminClient, group string) (map[str
 			offsets[t.Topic] = map[int32]shareOffset{}
 			for _, p := range t.Partitions {
 				o := kadm.ShareOffset{Topic: t.Topic, Partition: p.Partition, StartOffset: p.StartOffset, Lag: p.Lag, Err: kerr.ErrorForCode(p.ErrorCode)}
-				offsets[t.Topic][p.Partition] = shareOffset{o, groupapi.KeptIn(&p)}
+				offsets[t.Topic][p.Partition] = shareOffset{o, failedIn(&p)}
 			}
 		}
 	}

@@ -2,6 +2,7 @@ package console
 
 import (
 	"net/http"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -31,6 +32,7 @@ func TestATopicShowsItsClientsAsText(t *testing.T) {
 	require.Contains(t, g.page(t, "topic?name=orders"), "No Kafka client has written or read records")
 	g.floodAs(t, meter, "<script>\u202e")
 	require.Contains(t, g.page(t, "topic?name=orders"), `<bdi>&lt;script&gt;\u202e</bdi>`)
+	require.Contains(t, words(g.page(t, "topic?name=orders")), "B/s User:ANONYMOUS 127.0.0.1", "a narrow screen shows the rates first")
 }
 
 func TestClientsAreSensitive(t *testing.T) {
@@ -66,4 +68,25 @@ func TestGroupTablesShowAges(t *testing.T) {
 	}
 	require.Equal(t, []string{"late", "current"}, matches(`group\?name=([^"]*)`, g.page(t, "groups?sort=-age")))
 	require.Regexp(t, `\ds$`, ages("group?name=late")[0])
+	require.Regexp(t, `^\d\w*s$`, strings.Join(ages(""), " "), "the overview has the group that lags")
+}
+
+func TestAGroupWithoutAnAgeSaysSo(t *testing.T) {
+	t.Parallel()
+	g := run(t)
+	g.create(t, "orders", 1, numberedRecords("orders", 0, 0)...)
+	member := g.connect(t, kgo.ConsumerGroup("new"), kgo.ConsumeTopics("orders"), kgo.DisableAutoCommit())
+	defer member.Close()
+	require.NoError(t, member.PollFetches(t.Context()).Err())
+	require.Contains(t, words(g.page(t, "group?name=new")), "unknown age of the oldest waiting record")
+}
+
+func TestOpenLettersStandBesideTheAge(t *testing.T) {
+	t.Parallel()
+	g := run(t)
+	g.create(t, "jobs", 1)
+	g.reject(t, "jobs", 0, 2)
+	for _, path := range []string{"groups", "groups?sort=-age", "topic?name=jobs"} {
+		require.Contains(t, words(g.page(t, path)), " 0 0s 3 dead letters ", path)
+	}
 }

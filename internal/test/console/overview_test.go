@@ -22,7 +22,7 @@ func TestOverviewOfAHealthyGateway(t *testing.T) {
 	require.Contains(t, page, "No problems.")
 	require.Regexp(t, `\d+ KiB/s in, [\d,]+ records/s \d+ KiB/s out, [\d,]+ records/s [\d,]+ requests/s 311 GiB free of 480 GiB`, page)
 	require.Regexp(t, `Bytes out clickstream .* orders .* payments .* shipments .* customers `, page)
-	require.Regexp(t, `Lag nightly-export No members 379,920 analytics Stable [\d,]+ billing Stable \d+ Stable: 3 , Preparing rebalance: 1 , No members: 1 Addresses`, page)
+	require.Regexp(t, `Lag Age nightly-export No members 379,920 \w+ analytics Stable [\d,]+ \w+ billing Stable \d+ \w+ Stable: 3 , Preparing rebalance: 1 , No members: 1 Addresses`, page)
 }
 
 type fixedCounts []dispatch.Count
