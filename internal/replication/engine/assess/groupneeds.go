@@ -36,7 +36,7 @@ func (a *assessor) checkNeeds(group *observe.Group, verdict *Group) {
 			verdict.Detail += ", and without its local state"
 		}
 	case group.Share != nil:
-		a.judgeRepeats(group, verdict)
+		a.judgeJobs(group, verdict)
 	}
 }
 

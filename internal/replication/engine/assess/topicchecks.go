@@ -34,7 +34,7 @@ func (a *assessor) assessTopic(topic *observe.Topic, verdict *Topic) {
 	verdict.Lag = topic.Lag()
 	a.setRecency(topic, verdict)
 	a.setState(topic, verdict)
-	a.checkRepeats(topic, verdict) // it concerns the group, so the topic's state does not show it
+	a.checkJobs(topic, verdict) // it concerns the group, so the topic's state does not show it
 }
 
 // checkIdentity adds a problem unless both sides describe the topic, and the target's topic, if any, is a copy of it.

@@ -82,10 +82,12 @@ type Offset struct {
 	MetadataIsState bool
 	// Repeats is how many finished records of a share group the target would deliver again, because the window is not copied.
 	Repeats int64
+	// LettersLeftBehind is how many open dead letters of a share group would not be open on the target.
+	LettersLeftBehind int64
 }
 
-// UnknownRepeats is Offset.Repeats if the source does not report the group's lag.
-const UnknownRepeats = -1
+// UnknownJobs is Offset.Repeats or Offset.LettersLeftBehind if the source does not report enough to count them.
+const UnknownJobs = -1
 
 // InSync reports whether the group would read the same next record on both sides.
 func (o Offset) InSync() bool {

@@ -78,6 +78,9 @@ func (r *groupReader) buildGroup(ctx context.Context, snapshot *Snapshot, name s
 	}
 	if group.Share != nil {
 		group.decideOnWindows(snapshot, source.Share, target.Share)
+		if err := r.countLettersLeftBehind(ctx, snapshot, group, source.Share); err != nil {
+			return nil, err
+		}
 	}
 	if group.Share != nil && group.readsOnlyPromoted(snapshot) {
 		group.Share.MissingConfigs = nil // no run copies its configs any more

@@ -99,7 +99,31 @@ func (g *Group) decideOnWindows(snapshot *Snapshot, source, target cluster.Share
 		case lag >= 0:
 			o.Repeats = max(beyondStart-lag, 0)
 		case beyondStart > 0:
-			o.Repeats = UnknownRepeats
+			o.Repeats = UnknownJobs
 		}
 	}
+}
+
+// countLettersLeftBehind sets Offset.LettersLeftBehind. Translated offsets leave all open letters behind, because a letter
+// names its job by the source's offset. It returns only a fatal error.
+func (r *groupReader) countLettersLeftBehind(ctx context.Context, snapshot *Snapshot, g *Group, source cluster.ShareProgress) error {
+	if snapshot.SameOffsets || !source.KnowsWindows { // Kafka and older gateways have no open letters
+		return nil
+	}
+	counts, err := failedjobs.Client{Requestor: r.source.Client}.Counts(ctx, g.Name)
+	if cluster.IsFatal(ctx, err) {
+		return err
+	}
+	open := make(map[cluster.Partition]int64, len(counts))
+	for _, p := range counts {
+		open[cluster.Partition{Topic: p.Topic, Index: p.Partition}] = max(p.OpenLetters, UnknownJobs)
+	}
+	for i := range g.Offsets {
+		o := &g.Offsets[i]
+		o.LettersLeftBehind = open[o.Partition]
+		if err != nil {
+			o.LettersLeftBehind = UnknownJobs
+		}
+	}
+	return nil
 }
