@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/iggykafka/gateway/coordinator"
+	"github.com/iggykafka/gateway/internal/groups/failedjobs"
 )
 
 // This file shows share groups that have stored state although the coordinator
@@ -17,7 +18,7 @@ import (
 // List is [coordinator.Lister.List], and adds the share groups that only have stored state. partitions may be nil. With
 // an error, the result has the coordinator's groups alone.
 func List(ctx context.Context, groups coordinator.Lister, partitions coordinator.SharePartitions, f coordinator.Filter) ([]coordinator.Listing, error) {
-	found := groups.List(ctx, f)
+	found := withoutBookmarks(groups.List(ctx, f))
 	if partitions == nil || !f.Accepts(coordinator.TypeShare, coordinator.Empty) {
 		return found, nil
 	}
@@ -39,6 +40,16 @@ func List(ctx context.Context, groups coordinator.Lister, partitions coordinator
 	// A group that has ended between the two calls of List may now be in found twice. The coordinator's entry stays.
 	slices.SortStableFunc(found, func(a, b coordinator.Listing) int { return strings.Compare(a.Group, b.Group) })
 	return slices.CompactFunc(found, func(a, b coordinator.Listing) bool { return a.Group == b.Group }), nil
+}
+
+// withoutBookmarks leaves out the IDs under which share groups note their open dead letters. The coordinator takes such
+// an ID for a consumer group once a replica or a migration has committed to it.
+func withoutBookmarks(all []coordinator.Listing) []coordinator.Listing {
+	isBookmark := func(l coordinator.Listing) bool { return failedjobs.IsBookmarkGroup(l.Group) }
+	if !slices.ContainsFunc(all, isBookmark) {
+		return all
+	}
+	return slices.DeleteFunc(slices.Clone(all), isBookmark) // the coordinator shares it
 }
 
 // DescribeShareGroups is [coordinator.ShareGroups.DescribeShareGroups], and describes a group that only has stored

@@ -81,6 +81,10 @@ func TestAMirrorGetsTheWindowAndTheOpenLetters(t *testing.T) {
 
 	p.mustFinish()
 	require.True(t, p.status().Safe)
+	groups, err := p.target.Admin.ListGroups(t.Context())
+	require.NoError(t, err)
+	require.Contains(t, groups, "workers")
+	require.NotContains(t, groups, failedjobs.BookmarkGroup("workers", "orders"))
 	require.Equal(t, []int64{3}, work(t, p.target, nil))
 	awaitFailed(t, p.target, "1 dead-letter", "7 dead-letter")
 	done, err := retry(t, p.target, failedjobs.All("orders"))
@@ -107,4 +111,28 @@ func TestFinishedJobsBeyondACopiedStartOffsetNeedConsent(t *testing.T) {
 	p.mustFinish()
 	p.options.AcceptedKinds = nil
 	require.NoError(t, p.status().Ready(migrate.StepProducers))
+}
+
+func TestOpenLettersThatTranslatedOffsetsLeaveBehindNeedConsent(t *testing.T) {
+	p := orders(t)
+	work(t, p.source, map[int64]kgo.AckStatus{2: kgo.AckReject, 4: kgo.AckReject})
+	awaitFailed(t, p.source, "2 dead-letter", "4 dead-letter")
+	p.run()
+	const refusal = "has 2 open dead letters, whose jobs the target could not list or retry"
+	for _, step := range []string{migrate.StepConsumers, migrate.StepFinish} {
+		require.ErrorContains(t, p.status().Ready(step), refusal)
+	}
+	p.options.AcceptedKinds = []string{"letters"}
+	require.True(t, p.status().Safe)
+
+	p.options.AcceptedKinds = []string{"repeats"}
+	summary, err := p.finish()
+	require.Error(t, err)
+	require.Contains(t, text(summary.Findings), refusal)
+
+	_, err = failedjobs.Client{Requestor: p.source.Client}.Apply(t.Context(), "workers", failedjobs.Drop, failedjobs.All("orders"),
+		func(failedjobs.Progress) bool { return true })
+	require.NoError(t, err)
+	p.options.AcceptedKinds = nil
+	p.mustFinish()
 }
