@@ -90,11 +90,19 @@ func (op overviewPages) failedQueues(ctx context.Context, controller *onControll
 		found, err = scaleout.Send(ctx, *op.deployment.peers, controller.ID, remoteFailedQueues, struct{}{})
 		found.Incomplete = found.Incomplete || err != nil
 	}
+	lookups, cancel := context.WithTimeout(ctx, lagTimeout)
+	defer cancel()
 	found.Queues = slices.DeleteFunc(found.Queues, func(q failedQueue) bool {
-		return !viewer.May(ctx, describe, viewer.Group(q.Group)) || !viewer.May(ctx, describe, viewer.Topic(q.Topic))
+		return !viewer.May(ctx, describe, viewer.Group(q.Group)) || !viewer.May(ctx, describe, viewer.Topic(q.Topic)) || op.isMirror(lookups, q.Topic)
 	})
 	slices.SortStableFunc(found.Queues, func(a, b failedQueue) int { return len(b.Stopped) - len(a.Stopped) })
 	found.More = max(len(found.Queues)-shownRanks, 0)
 	found.Queues = found.Queues[:len(found.Queues)-found.More]
 	return found
+}
+
+// isMirror reports whether a topic is known to be a mirror. Its failed jobs are the source's, and can be handled only there.
+func (op overviewPages) isMirror(ctx context.Context, name string) bool {
+	topic, err := op.groups.store.Topic(ctx, name)
+	return err == nil && topic.Config.MirrorSource != ""
 }

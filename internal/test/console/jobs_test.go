@@ -1,6 +1,7 @@
 package console
 
 import (
+	"context"
 	"net/http"
 	"strings"
 	"testing"
@@ -11,6 +12,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/iggykafka/gateway/admin/console"
+	"github.com/iggykafka/gateway/coordinator"
+	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/backend/iggy/iggytest"
 	"github.com/iggykafka/gateway/internal/groups/failedjobs"
 )
@@ -191,4 +195,30 @@ func TestEveryGatewaysOverviewReportsOpenLetters(t *testing.T) {
 	require.Eventually(t, func() bool { // a busy controller can miss the page's deadline
 		return strings.Contains(words(member.page(t, "")), "workers has 1 open dead letter")
 	}, time.Minute, 100*time.Millisecond)
+}
+
+// oneOpenLetter is the state of a share group that has an open dead letter in the topic jobs.
+type oneOpenLetter struct{ coordinator.SharePartitions }
+
+func (oneOpenLetter) Groups(context.Context) ([]string, error) { return []string{"workers"}, nil }
+
+func (oneOpenLetter) Offsets(context.Context, string) ([]coordinator.ShareOffset, error) {
+	return []coordinator.ShareOffset{{Topic: "jobs", OpenLetters: 1}}, nil
+}
+
+// mirrors is a store whose topics are all mirrors.
+type mirrors struct{ console.Store }
+
+func (mirrors) Topic(_ context.Context, name string) (topic backend.Topic, _ error) {
+	topic.Name, topic.Config.MirrorSource = name, "primary"
+	return topic, nil
+}
+
+func TestAReplicasOverviewLeavesFailedJobsToItsPrimary(t *testing.T) {
+	t.Parallel()
+	s := demoSources(t)
+	s.Shares = oneOpenLetter{}
+	require.Contains(t, get(t, s, "/console/").Body.String(), "Failed jobs need attention")
+	s.Store = mirrors{s.Store}
+	require.NotContains(t, get(t, s, "/console/").Body.String(), "Failed jobs need attention")
 }
