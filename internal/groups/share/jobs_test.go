@@ -226,6 +226,58 @@ func TestDeletedOpenLettersCountAsDropped(t *testing.T) {
 	})
 }
 
+func TestOpenLettersOfADeletedTopicCountAsDropped(t *testing.T) {
+	for name, test := range map[string]struct {
+		deleted []string
+		listed  bool // before the next count
+		dropped float64
+	}{
+		"alone":           {deleted: []string{defaultLetters}, dropped: 2},
+		"and then listed": {deleted: []string{defaultLetters}, listed: true, dropped: 2},
+		"with its jobs":   {deleted: []string{"jobs", defaultLetters}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				f := newFixture(t, nil)
+				logs := f.observeLog()
+				f.produce("a", "b", "c")
+				f.settleAll(window.Reject)
+				f.changes(failedjobs.Drop, 1, failedjobs.Tally{Letters: 1})
+				for _, topic := range test.deleted {
+					require.NoError(t, f.store.DeleteTopic(t.Context(), f.topic(topic).ID))
+				}
+				if test.listed {
+					f.lists()
+				}
+				time.Sleep(3 * letterCountInterval)
+				require.Equal(t, test.dropped, testutil.ToFloat64(f.losses.dropped))
+				require.Equal(t, test.dropped > 0, logs.FilterMessageSnippet("was deleted with open dead letters").Len() == 1)
+				f.openLetters.mu.Lock()
+				defer f.openLetters.mu.Unlock()
+				require.Empty(t, f.openLetters.queues)
+			})
+		})
+	}
+}
+
+func TestNewLettersAreLoggedOnceAMinute(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := newFixture(t, nil)
+		logs := f.observeLog()
+		for range 4 {
+			f.produce("a")
+			f.settleAll(window.Reject)
+			time.Sleep(25 * time.Second)
+		}
+		var lines []string
+		for _, line := range logs.FilterMessage(lettersWritten).All() {
+			fields := line.ContextMap()
+			lines = append(lines, fmt.Sprintf("%v %v:%v:%v", fields["group"], fields["topic"], fields["partition"], fields["offset"]))
+		}
+		require.Equal(t, []string{"g jobs:0:0", "g jobs:0:3"}, lines)
+	})
+}
+
 func TestARetryOfAllJobsWaitsForTheWorkersAndEnds(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const jobs = 2500

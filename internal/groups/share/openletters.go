@@ -52,8 +52,8 @@ func newOpenLetters(log partitionLog, losses *losses) *openLetters {
 	return &openLetters{log: log, bookmarks: bookmarks{log.Backend}, losses: losses, queues: map[queue]*queueLetters{}}
 }
 
-// with brings the indexes of a queue up to date, and calls use while no other call has them. The map is nil if the
-// queue has never had a letter.
+// with brings the indexes of a queue up to date, and calls use while no other call has them. The map is empty if the
+// queue has no bookmark.
 func (o *openLetters) with(ctx context.Context, q queue, use func(letterIndexes) error) error {
 	letters, err := o.find(ctx, q)
 	if err != nil {
@@ -74,7 +74,7 @@ func (o *openLetters) with(ctx context.Context, q queue, use func(letterIndexes)
 	return use(letters.indexes)
 }
 
-// find returns nil for a queue without bookmarks, which thus takes no memory.
+// find returns nil for a queue without bookmarks, which thus takes no memory. If it has had some, only countAll forgets it.
 func (o *openLetters) find(ctx context.Context, q queue) (*queueLetters, error) {
 	marks, err := o.bookmarks.of(ctx, q, nil)
 	if err != nil {
@@ -82,9 +82,7 @@ func (o *openLetters) find(ctx context.Context, q queue) (*queueLetters, error) 
 	}
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	if len(marks) == 0 {
-		delete(o.queues, q)
-	} else if o.queues[q] == nil {
+	if len(marks) > 0 && o.queues[q] == nil {
 		o.queues[q] = &queueLetters{busy: make(chan struct{}, 1), indexes: letterIndexes{}}
 	}
 	return o.queues[q], nil
@@ -95,10 +93,15 @@ func (o *openLetters) update(ctx context.Context, q queue, indexes letterIndexes
 	if err != nil {
 		return err
 	}
-	maps.DeleteFunc(indexes, func(id backend.Partition, x *letterIndex) bool {
+	for id, x := range indexes {
 		mark, exists := marks[id]
-		return !exists || !mark.equal(x.bookmark) || x.epoch != o.log.leaderEpoch(id)
-	})
+		if !exists {
+			o.reportIfTopicDeleted(ctx, q, id, x)
+		}
+		if !exists || !mark.equal(x.bookmark) || x.epoch != o.log.leaderEpoch(id) {
+			delete(indexes, id)
+		}
+	}
 	for id, mark := range marks {
 		if indexes[id] == nil {
 			indexes[id] = &letterIndex{bookmark: mark, epoch: o.log.leaderEpoch(id), scanned: mark.first}
@@ -138,6 +141,23 @@ func (o *openLetters) reportDeleted(ctx context.Context, q queue, id backend.Par
 	}
 }
 
+// reportIfTopicDeleted counts the open letters of an index that has lost its bookmark, if their topic is gone while that of
+// their jobs remains.
+func (o *openLetters) reportIfTopicDeleted(ctx context.Context, q queue, id backend.Partition, x *letterIndex) {
+	if len(x.open) == 0 || !cluster.IsController(o.log.gateways) || !deletedTopics(ctx, o.log.Backend)(id.Topic) {
+		return
+	}
+	source, err := o.log.Topic(ctx, q.topic)
+	if isGone(err) || source.Config.MirrorSource != "" {
+		return
+	}
+	var letters int64
+	for _, run := range x.open {
+		letters += run.Len()
+	}
+	o.losses.dropLetterTopic(q, letters)
+}
+
 // counts returns the number of a queue's open letters by the partition of their originals.
 func (o *openLetters) counts(ctx context.Context, q queue) (map[int32]int64, error) {
 	counts := map[int32]int64{}
@@ -159,9 +179,7 @@ func (o *openLetters) countAll(ctx context.Context, groups []string) error {
 	if err != nil {
 		return err
 	}
-	o.mu.Lock()
-	maps.DeleteFunc(o.queues, func(q queue, _ *queueLetters) bool { return !queues[q] })
-	o.mu.Unlock()
+	o.forgetAllBut(ctx, queues)
 	var total int64
 	for q := range queues {
 		n, countErr := o.countLive(ctx, q)
@@ -172,6 +190,25 @@ func (o *openLetters) countAll(ctx context.Context, groups []string) error {
 	}
 	o.total.Store(total)
 	return err
+}
+
+// forgetAllBut frees the indexes of all other queues. The controller first updates them once more, in case their
+// dead-letter topic has been deleted.
+func (o *openLetters) forgetAllBut(ctx context.Context, kept map[queue]bool) {
+	o.mu.Lock()
+	known := slices.Collect(maps.Keys(o.queues))
+	o.mu.Unlock()
+	for _, q := range known {
+		if kept[q] {
+			continue
+		}
+		if cluster.IsController(o.log.gateways) {
+			_, _ = o.counts(ctx, q)
+		}
+		o.mu.Lock()
+		delete(o.queues, q)
+		o.mu.Unlock()
+	}
 }
 
 // queuesOf returns the queues of some groups that have bookmarks, and perhaps some that no longer do. It asks only for

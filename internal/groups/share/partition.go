@@ -65,8 +65,9 @@ type partition struct {
 	// lettering is a semaphore with one permit. It is held while dead letters are written, and while an operator retries
 	// or drops records, so that no record gets a letter after that.
 	lettering chan struct{}
-	// lettersFailing is since when its dead letters cannot be written. deadLetters.work owns it.
-	lettersFailing time.Time
+	// lettersFailing is since when its dead letters cannot be written, and lettersLogged when the log last named one.
+	// deadLetters.work owns both.
+	lettersFailing, lettersLogged time.Time
 
 	waiters waitQueue
 	// readers is set when the registry adds the partition.
