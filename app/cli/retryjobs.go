@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/iggykafka/gateway/internal/groups/failedjobs"
 	"github.com/iggykafka/gateway/internal/groups/reset"
@@ -119,6 +120,8 @@ func (c *jobChange) handleEach(ctx context.Context, q *queue, handle jobHandler)
 	for _, id := range c.ids {
 		one, err := handle(ctx, q, failedjobs.One(id))
 		switch {
+		case errors.Is(err, kerr.UnknownTopicOrPartition):
+			err = fmt.Errorf("there is no topic %s", id.Topic)
 		case err != nil:
 		case one.Total() == 0:
 			err = errors.New("the group has no such failed job; groups failed lists them")
