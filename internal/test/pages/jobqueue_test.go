@@ -7,6 +7,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/iggykafka/gateway/internal/test/pagetest"
+	"github.com/iggykafka/gateway/internal/test/repository"
 )
 
 // checkJobRecipes follows the job queue's page with a worker that rejects a job, and later accepts it.
@@ -56,4 +59,12 @@ func checkJobRecipes(t *testing.T, binary string) {
 	require.Contains(t, s.must("exec 2>&1\n"+replace(t, rewind, " --execute", "")), "would run again: 2")
 	s.must(rewind)
 	require.EqualValues(t, 2, lag())
+
+	s.must(replace(t, rewind, "--by-duration 2h", "--to-latest"))
+	s.must("echo expired | kafka-gateway produce jobs")
+	work(kgo.AckReject)
+	s.must("kafka-gateway topics trim jobs --before -1")
+	s.must(pagetest.Read(t, repository.Path("docs/reference/groups.md")).Block(t, `.state == "expired"`))
+	require.Equal(t, "expired", work(kgo.AckAccept))
+	require.NotContains(t, s.must(failed), "jobs")
 }
