@@ -118,12 +118,37 @@ func (r Reader) findInBatch(ctx context.Context, seg segment.Segment, h position
 	return found, ok, r.ReadError(seg, h.pos, err)
 }
 
+// maxScanned is the size of a part of a segment, in bytes, whose index entries are scanned as fast as they are bisected.
+const maxScanned = 4 << 20
+
+// bisectIndex returns the offset at which a scan of the index for the timestamp ms begins, and a position before which
+// all timestamps are smaller than ms. A full segment has 16,000 entries, and their MaxTime never decreases.
+func (r Reader) bisectIndex(seg segment.Segment, ms int64) (from, pos int64, err error) {
+	from = seg.Base
+	for to, end := seg.Next, seg.Size; end-pos > maxScanned && to-from > 1; {
+		middle := from + (to-from)/2
+		e, err := r.IndexEntryAt(seg, middle)
+		switch {
+		case err != nil:
+			return 0, 0, err
+		case e.Pos > 0 && e.MaxTime >= ms: // position 0 means that there is no entry
+			to, end = e.Offset, e.Pos
+		default:
+			from, pos = middle, max(pos, e.Pos)
+		}
+	}
+	return from, pos, nil
+}
+
 // startPosition returns the byte position in a segment at which the search for the timestamp ms begins.
 // That is the position of the last index entry before which all timestamps are smaller than ms.
 func (r Reader) startPosition(seg segment.Segment, ms int64) (int64, error) {
-	var pos int64
-	err := r.Meta.ScanRange(
-		r.ID.NumberKey(schema.KeyIndex, seg.Base), r.ID.NumberKey(schema.KeyIndex, seg.Next),
+	from, pos, err := r.bisectIndex(seg, ms)
+	if err != nil {
+		return 0, err
+	}
+	err = r.Meta.ScanRange(
+		r.ID.NumberKey(schema.KeyIndex, from), r.ID.NumberKey(schema.KeyIndex, seg.Next),
 		func(key, value []byte) error {
 			entrySegment, e, err := schema.DecodeIndex(key, value)
 			// e.MaxTime is the segment's largest timestamp before the entry's position.

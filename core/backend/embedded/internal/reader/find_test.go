@@ -99,6 +99,66 @@ func TestSearchesByTimeSkipWhatTheyCan(t *testing.T) {
 	}
 }
 
+// largeSegment returns a segment without a file, with an index entry for every 64 KiB. The first stored ones are in the
+// metadata. Timestamps repeat, and most offsets lie in the first tenth of the bytes.
+func (f *fixture) largeSegment(entries, stored int) (segment.Segment, []schema.IndexEntry) {
+	g := segment.New("", schema.SegmentID{Base: 100}, 0)
+	var index []schema.IndexEntry
+	for i := range entries {
+		g.Next++
+		if i < entries/10 {
+			g.Next += 1000
+		}
+		g.Size += 64 << 10
+		index = append(index, schema.IndexEntry{Offset: g.Next, Pos: g.Size, MaxTime: int64(i / 3)})
+	}
+	g.Next++
+	g.Size++
+	f.segments = append(f.segments, g)
+	f.index(stored, index...)
+	return f.segments[0], index
+}
+
+func TestSearchByTimeStartsAtTheLastEarlierIndexEntry(t *testing.T) {
+	const entries = 600
+	for _, stored := range []int{0, 1, entries / 2, entries} {
+		f := newFixture(t)
+		g, index := f.largeSegment(entries, stored)
+		for ms := range int64(entries/3 + 2) {
+			var want int64
+			for _, e := range index {
+				if e.MaxTime < ms {
+					want = e.Pos
+				}
+			}
+			got, err := f.startPosition(g, ms)
+			require.NoError(t, err)
+			require.Equal(t, want, got, "time %d, with %d stored entries", ms, stored)
+		}
+	}
+}
+
+// A search has read an entry if it fails while that entry is damaged.
+func TestSearchByTimeReadsFewIndexEntries(t *testing.T) {
+	const entries = 1500
+	f := newFixture(t)
+	g, index := f.largeSegment(entries, entries)
+	read := map[int64]int{}
+	for _, e := range index {
+		f.setIndex(e.Offset, []byte{1})
+		for _, ms := range []int64{1, entries / 6, entries/3 - 1} {
+			if _, err := f.startPosition(g, ms); err != nil {
+				read[ms]++
+			}
+		}
+		f.setIndex(e.Offset, e.Encode(g.SegmentID))
+	}
+	require.Len(t, read, 3)
+	for ms, n := range read {
+		require.Less(t, n, 100, "time %d", ms)
+	}
+}
+
 // withoutRecords returns a batch whose header is intact, and whose records cannot be parsed.
 func withoutRecords(b record.Batch) record.Batch {
 	for i := record.HeaderSize; i < len(b.Bytes); i++ {
