@@ -6,6 +6,7 @@ import (
 	"github.com/iggykafka/gateway/coordinator"
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/internal/plugins/commitorder"
+	"github.com/iggykafka/gateway/internal/storage/fastpath"
 )
 
 // BackendDecorator wraps the backend, usually in a struct that embeds next and overrides
@@ -42,11 +43,24 @@ func (d BackendDecorator) wrap(next backend.Backend, concurrent bool) backend.Ba
 		return next
 	}
 	commits := new(commitorder.Decorator)
-	outer := d(&innerBackend{next, commits})
+	inner := &innerBackend{Backend: next, commits: commits}
+	inner.Offer = fastpath.NewOffer(inner, fastpath.Of(next))
+	outer := d(inner)
 	if outer == nil {
 		return nil
 	}
-	return &decoratedBackend{outer, next, commits, concurrent}
+	decorated := &decoratedBackend{Backend: outer, next: next, commits: commits}
+	decorated.Offer = fastpath.NewOffer(decorated, pathsThrough(next, concurrent))
+	return decorated
+}
+
+// pathsThrough returns the fast paths of next that a decorator keeps. None of them bypasses one of its methods.
+func pathsThrough(next backend.Backend, concurrent bool) fastpath.Paths {
+	inner := backend.ConcurrencyOf(next)
+	if concurrent {
+		return fastpath.Paths{Concurrency: inner}
+	}
+	return fastpath.Paths{Concurrency: backend.Concurrency{Commits: inner.Commits}}
 }
 
 func (d CoordinatorDecorator) wrap(next coordinator.Coordinator) coordinator.Coordinator {
@@ -64,22 +78,9 @@ func (d CoordinatorDecorator) wrap(next coordinator.Coordinator) coordinator.Coo
 // The decorator therefore needs no Unwrap method.
 type decoratedBackend struct {
 	backend.Backend
-	next       backend.Backend
-	commits    *commitorder.Decorator
-	concurrent bool // the plugin has the part Concurrent
-}
-
-// Concurrency implements backend.Concurrent. If self is not d, then a type that embeds d has inherited this method,
-// and that type has not opted in to concurrent calls.
-func (d *decoratedBackend) Concurrency(self backend.Logs) backend.Concurrency {
-	if own, _ := self.(*decoratedBackend); own != d {
-		return backend.Concurrency{}
-	}
-	inner := backend.ConcurrencyOf(d.next)
-	if d.concurrent {
-		return inner
-	}
-	return backend.Concurrency{Commits: inner.Commits}
+	fastpath.Offer
+	next    backend.Backend
+	commits *commitorder.Decorator
 }
 
 func (d *decoratedBackend) CommitOffsets(ctx context.Context, group string, commits []backend.Commit) error {
@@ -91,6 +92,7 @@ func (d *decoratedBackend) Unwrap() []backend.Backend { return []backend.Backend
 // innerBackend is the backend that a decorator gets as next.
 type innerBackend struct {
 	backend.Backend
+	fastpath.Offer
 	commits *commitorder.Decorator
 }
 

@@ -15,7 +15,7 @@ func Overlapping(h Handler) Handler { return &overlapping{Handler: h} }
 
 // SharingSyncs is like [Overlapping], for a handler whose overlapping requests all wait for the same sync of the
 // store. As long as no middleware or other handler wraps the result, a connection may have more than [MaxOverlap] of
-// its small requests in progress.
+// its small requests in progress. Middleware around OffsetCommit does not lower that limit.
 func SharingSyncs(h Handler) Handler { return &overlapping{Handler: h, sharesSyncs: true} }
 
 // Overlaps reports whether h was returned by [Overlapping] or [SharingSyncs].

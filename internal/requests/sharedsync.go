@@ -27,7 +27,7 @@ func MaxSharedSyncOverlap(size int) int {
 // SharedSyncOverlap is an optional interface of a handler.Overlap.
 type SharedSyncOverlap interface {
 	// AllowMore raises the limit for the connection's next request from handler.MaxOverlap to MaxSharedSyncOverlap.
-	// Call it before Yield. Plugins may rely on the lower limit, so do not call it for a request that a plugin can
-	// see.
+	// Call it before Yield. Plugins may rely on the lower limit, so do not call it for a Produce request that a
+	// plugin can see.
 	AllowMore()
 }

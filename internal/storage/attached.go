@@ -1,10 +1,6 @@
 package storage
 
-import (
-	"context"
-
-	"github.com/iggykafka/gateway/core/backend"
-)
+import "context"
 
 // This file defines the capability of a backend to store an entry in the same write as committed offsets. The
 // completion of a transaction then needs no sync of its own.
@@ -20,7 +16,7 @@ type AttachedEntry struct {
 
 type attachedKey struct{}
 
-// WithAttachedEntry returns a context for one call of CommitOffsets on a backend that [TakesAttachedEntries].
+// WithAttachedEntry returns a context for one call of CommitOffsets on a backend with fastpath.Paths.AttachedEntries.
 func WithAttachedEntry(ctx context.Context, e *AttachedEntry) context.Context {
 	return context.WithValue(ctx, attachedKey{}, e)
 }
@@ -29,18 +25,4 @@ func WithAttachedEntry(ctx context.Context, e *AttachedEntry) context.Context {
 func AttachedEntryOf(ctx context.Context) *AttachedEntry {
 	e, _ := ctx.Value(attachedKey{}).(*AttachedEntry)
 	return e
-}
-
-// AttachedEntryTaker is a backend that may take attached entries. Such an entry bypasses ChangeEntries, which any
-// wrapper may override. So unlike other capabilities, this one is not found through wrappers: each must opt in.
-type AttachedEntryTaker interface {
-	// TakesAttachedEntries returns false unless self is the receiver, because a wrapper that embeds the receiver
-	// inherits this method.
-	TakesAttachedEntries(self backend.Offsets) bool
-}
-
-// TakesAttachedEntries reports whether a backend and all its wrappers take attached entries.
-func TakesAttachedEntries(b backend.Offsets) bool {
-	taker, ok := b.(AttachedEntryTaker)
-	return ok && taker.TakesAttachedEntries(b)
 }

@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"github.com/iggykafka/gateway/core/backend"
-	"github.com/iggykafka/gateway/internal/filerange/rangelog"
+	"github.com/iggykafka/gateway/internal/storage/fastpath"
 )
 
 // This file names the optional capabilities of a backend.
@@ -13,12 +13,10 @@ import (
 // wrapper that hides one causes no error. The names let the gateway log such a loss at startup,
 // and let a test list what is in effect in each setup.
 
-// The capabilities that middleware or a replaced handler can turn off.
+// The capabilities that middleware or a replaced handler can turn off, besides those of package fastpath.
 const (
-	FetchSessions      = "fetch sessions"
-	Imports            = "imports into mirrors"
-	OverlappingProduce = "overlapping Produce requests"
-	ZeroCopyFetch      = "Fetch without copying"
+	FetchSessions = "fetch sessions"
+	Imports       = "imports into mirrors"
 )
 
 var knownCapabilities = []struct {
@@ -34,9 +32,6 @@ var knownCapabilities = []struct {
 	{"TopicDefaults", has[backend.TopicDefaults]},
 	{"Transactions", backend.Backend.Transactional},
 	{"WatchCallbacks", has[backend.WatchCallbacks]},
-	{OverlappingProduce, func(b backend.Backend) bool { return backend.ConcurrencyOf(b).Appends }},
-	{"concurrent reads", func(b backend.Backend) bool { return backend.ConcurrencyOf(b).Reads > 1 }},
-	{ZeroCopyFetch, func(b backend.Backend) bool { return rangelog.Of(b) != nil }},
 }
 
 func has[T any](b backend.Backend) bool {
@@ -44,14 +39,14 @@ func has[T any](b backend.Backend) bool {
 	return ok
 }
 
-// Capabilities returns the names of the capabilities that b has. It does no I/O, and b need not be open.
+// Capabilities returns the names of the capabilities and fast paths that b has. It does no I/O, and b need not be open.
 func Capabilities(b backend.Backend) (names []string) {
 	for _, c := range knownCapabilities {
 		if c.inEffect(b) {
 			names = append(names, c.name)
 		}
 	}
-	return names
+	return append(names, fastpath.Of(b).Names()...)
 }
 
 // HiddenCapabilities returns the names of the capabilities that inner has and its wrapper outer lacks.

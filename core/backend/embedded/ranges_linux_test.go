@@ -16,6 +16,7 @@ import (
 	"github.com/iggykafka/gateway/core/record/recordtest"
 	"github.com/iggykafka/gateway/internal/filerange"
 	"github.com/iggykafka/gateway/internal/filerange/rangelog"
+	"github.com/iggykafka/gateway/internal/storage/fastpath"
 )
 
 // rangeStore is a store on disk with one topic. Partition 0 has ten batches of two records.
@@ -54,7 +55,7 @@ func (s rangeStore) add(index int32, batch recordtest.Batch) {
 }
 
 func (s rangeStore) readRange(offset int64, maxBytes int) (rangelog.Batches, bool) {
-	return rangelog.Of(s.Store)(s.t.Context(), s.p, offset, maxBytes)
+	return fastpath.Of(s.Store).Ranges(s.t.Context(), s.p, offset, maxBytes)
 }
 
 func (s rangeStore) copied(offset int64, maxBytes int) []byte {
@@ -103,9 +104,9 @@ func TestRangeHoldsWhatReadReturns(t *testing.T) {
 }
 
 func TestRangesAreDeclined(t *testing.T) {
-	require.Nil(t, rangelog.Of(embeddedtest.Open(t)), "files in memory")
+	require.Nil(t, fastpath.Of(embeddedtest.Open(t)).Ranges, "files in memory")
 	s := newRangeStore(t, 50<<10)
-	require.Nil(t, rangelog.Of(s), "a wrapper")
+	require.Nil(t, fastpath.Of(s).Ranges, "a wrapper")
 	declined := func(s rangeStore, offset int64, why string) {
 		_, ok := s.readRange(offset, 1<<20)
 		require.False(t, ok, why)

@@ -124,13 +124,6 @@ func (s *Store) CommitOffsets(ctx context.Context, group string, commits []backe
 	return s.do(func() error { return s.offsets.Commit(ctx, group, commits) })
 }
 
-// TakesAttachedEntries is for the gateway's transaction coordinator, whose state CommitOffsets can store with the
-// offsets. It returns false if self is a type that embeds the store, because that would bypass its ChangeEntries.
-func (s *Store) TakesAttachedEntries(self backend.Offsets) bool {
-	own, _ := self.(*Store)
-	return own == s
-}
-
 // AdmitOffsets implements backend.OffsetLimit. It checks that the offsets would fit the size limit,
 // without storing them. They count against the limit until the store next measures the real size.
 func (s *Store) AdmitOffsets(ctx context.Context, group string, commits []backend.Commit) error {

@@ -19,6 +19,7 @@ import (
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/internal/filerange/rangelog"
 	"github.com/iggykafka/gateway/internal/health/problem"
+	"github.com/iggykafka/gateway/internal/storage/fastpath"
 )
 
 func (s *store) plain(ctx context.Context) error { return s.call(ctx, 0, false) }
@@ -74,10 +75,10 @@ func (s *store) Concurrency(backend.Logs) backend.Concurrency {
 	return backend.Concurrency{Appends: true}
 }
 
-func (s *store) RangeReader(backend.Logs) rangelog.Reader {
-	return func(ctx context.Context, _ backend.Partition, offset int64, _ int) (rangelog.Batches, bool) {
+func (s *store) FastPaths(backend.Logs) fastpath.Paths {
+	return fastpath.Paths{Ranges: func(ctx context.Context, _ backend.Partition, offset int64, _ int) (rangelog.Batches, bool) {
 		return rangelog.Batches{}, s.call(ctx, offset, false) == nil
-	}
+	}}
 }
 
 func errorOf[T any](_ T, err error) error { return err }
@@ -142,7 +143,7 @@ func TestCallsThatProveNothing(t *testing.T) {
 		s.expect()
 	})
 	for name, succeed := range map[string]func(scene){
-		"a range": func(s scene) { rangelog.Of(s.watched)(s.t.Context(), partition, 5, 1) },
+		"a range": func(s scene) { fastpath.Of(s.watched).Ranges(s.t.Context(), partition, 5, 1) },
 		"records": func(s scene) {
 			_, _, _ = s.Read(s.t.Context(), backend.Read{Partition: partition, Offset: 5, MaxBytes: 1})
 		},
@@ -153,7 +154,7 @@ func TestCallsThatProveNothing(t *testing.T) {
 			s.inject(failing(errStrange))
 			s.read(5)
 			time.Sleep(time.Minute)
-			_, ok := rangelog.Of(s.watched)(s.t.Context(), partition, 5, 1)
+			_, ok := fastpath.Of(s.watched).Ranges(s.t.Context(), partition, 5, 1)
 			require.False(s.t, ok)
 			s.heal()
 			s.read(5)
@@ -168,15 +169,14 @@ func TestCallsThatProveNothing(t *testing.T) {
 func TestFastPathsAreNotInherited(t *testing.T) {
 	run(t, "by a wrapper", func(s scene) {
 		require.True(s.t, backend.ConcurrencyOf(s.watched).Appends)
-		require.Zero(s.t, s.Concurrency(s))
-		require.Nil(s.t, s.RangeReader(s))
+		require.Zero(s.t, fastpath.Of(s))
 	})
 }
 
 func TestBackendWithoutCapabilities(t *testing.T) {
 	runAround(t, "has its problems named", false, func(s *store) backend.Backend { return backend.Complete(struct{ backend.Basic }{s}) }, func(s scene) {
 		require.False(s.t, s.Transactional())
-		require.Nil(s.t, rangelog.Of(s.watched))
+		require.Nil(s.t, fastpath.Of(s.watched).Ranges)
 		s.serve(produced(kerr.KafkaStorageError))
 		time.Sleep(sampleInterval)
 		s.inject(func(_ context.Context, _ int64, dry bool) error { return map[bool]error{false: errStrange}[dry] })
@@ -198,7 +198,7 @@ func TestWarnsOfATopicThatOnlyStableLacks(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			inner := new(store)
-			s := scene{&watched{inner, newWatchdog(inner, false, 0, nil)}, t, inner}
+			s := scene{newWatched(inner, newWatchdog(inner, false, 0, nil)), t, inner}
 			core, logs := observer.New(zap.WarnLevel)
 			s.calls.log = zap.New(core)
 			for range 2 {

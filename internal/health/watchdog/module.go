@@ -47,9 +47,9 @@ func (p params) wrap(store backend.Backend, decorated bool) (backend.Backend, er
 		listProblems.Handle(p.Peers, func(ctx context.Context, _ peer.Empty) ([]problem.Problem, error) { return w.Problems(ctx), nil })
 	}
 	if p.Metrics == nil {
-		return &watched{store, w}, nil
+		return newWatched(store, w), nil
 	}
-	return &watched{store, w}, p.Metrics.Register(collector{w, w.meter})
+	return newWatched(store, w), p.Metrics.Register(collector{w, w.meter})
 }
 
 func (p params) ask(ctx context.Context, address string) ([]problem.Problem, error) {

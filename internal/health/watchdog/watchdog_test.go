@@ -117,7 +117,7 @@ func runAround(t *testing.T, name string, decorated bool, wrap func(*store) back
 			w.start()
 			defer w.tasks.Stop()
 			time.Sleep(time.Second / 2)
-			test(scene{&watched{outer, w}, t, inner})
+			test(scene{newWatched(outer, w), t, inner})
 		})
 	})
 }
@@ -332,6 +332,6 @@ func TestOutagesOfTheBackend(t *testing.T) {
 
 func TestWatchingAllocatesNothing(t *testing.T) {
 	inner := new(store)
-	b := &watched{inner, newWatchdog(inner, false, 0, nil)}
+	b := newWatched(inner, newWatchdog(inner, false, 0, nil))
 	require.Zero(t, testing.AllocsPerRun(10_000, func() { _, _, _ = b.Read(t.Context(), backend.Read{Partition: partition}) }))
 }

@@ -12,7 +12,7 @@ import (
 	"github.com/iggykafka/gateway/coordinator/transaction"
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/backend/iggy/iggytest"
-	"github.com/iggykafka/gateway/internal/storage"
+	"github.com/iggykafka/gateway/internal/storage/fastpath"
 	"github.com/iggykafka/gateway/internal/storage/format"
 	"github.com/iggykafka/gateway/internal/transactions/host"
 	"github.com/iggykafka/gateway/internal/transactions/txnstore"
@@ -36,9 +36,9 @@ func (s *savesSeen) ChangeEntries(ctx context.Context, kind string, changes map[
 // optedIn is a savesSeen that lets attached entries pass, as the gateway's own wrappers do.
 type optedIn struct{ *savesSeen }
 
-func (w optedIn) TakesAttachedEntries(backend.Offsets) bool {
-	return storage.TakesAttachedEntries(w.Backend)
-}
+func (w optedIn) FastPaths(backend.Logs) fastpath.Paths { return fastpath.Of(w.Backend) }
+
+func (optedIn) Concurrency(backend.Logs) backend.Concurrency { return backend.Concurrency{} }
 
 func TestCompletionIsSavedWithTheOffsets(t *testing.T) {
 	t.Parallel()

@@ -11,6 +11,7 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"go.uber.org/fx"
 
@@ -23,6 +24,7 @@ import (
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/internal/groups/share"
 	"github.com/iggykafka/gateway/internal/storage"
+	"github.com/iggykafka/gateway/internal/storage/fastpath"
 	"github.com/iggykafka/gateway/internal/test/generatedtest"
 	"github.com/iggykafka/gateway/internal/test/sim"
 	"github.com/iggykafka/gateway/plugin"
@@ -42,9 +44,13 @@ type wiring struct {
 // inEffect names the capabilities that requests use.
 func (w wiring) inEffect() []string {
 	overlaps, _ := w.Table.Overlap(kmsg.Produce.Int16())
+	sharesProduce, _ := w.Table.SharedSyncs(kmsg.Produce.Int16())
+	sharesCommits, _ := w.Table.SharedSyncs(kmsg.OffsetCommit.Int16())
 	names := slices.DeleteFunc(storage.Capabilities(w.Backend), func(name string) bool {
-		return name == storage.OverlappingProduce && !overlaps ||
-			name == storage.ZeroCopyFetch && len(w.Table.Chain(kmsg.Fetch.Int16())) > 0
+		return name == fastpath.OverlappingProduce && !overlaps ||
+			name == fastpath.SharedProduceSyncs && !sharesProduce ||
+			name == fastpath.SharedCommitSyncs && !sharesCommits ||
+			name == fastpath.ZeroCopyFetch && len(w.Table.Chain(kmsg.Fetch.Int16())) > 0
 	})
 	for name, has := range map[string]bool{
 		"consumer groups":   coordinates[coordinator.ConsumerGroups](w),
@@ -111,29 +117,61 @@ func TestCapabilitiesInEffect(t *testing.T) {
 			setups = append(setups, []string{fmt.Sprintf("Iggy %s, cluster=%t, %s", server.Iggy, server.Cluster, server.Mode), strings.Join(slices.Concat(names, logged), ", ")})
 		}
 	}
+	generatedtest.File(t, "testdata/capabilities.txt", generatedtest.Table(setups))
+}
 
+// Each fast path of each store is either in effect behind a wrapper, or the log names it as lost.
+func TestFastPathsBehindWrappers(t *testing.T) {
+	t.Parallel()
 	decorator := plugin.BackendDecorator(func(next backend.Backend) backend.Backend { return tracedBackend{next, "p", new(events)} })
 	middleware := plugin.AroundAll(func(ctx context.Context, _ handler.Call, _ kmsg.Request, next plugin.Next[kmsg.Response]) (kmsg.Response, error) {
 		return next(ctx)
 	})
+	groups := plugin.CoordinatorDecorator(func(next coordinator.Coordinator) coordinator.Coordinator { return plainCoordinator{next} })
 	accept := func(context.Context, handler.Call, *plugin.Record) error { return nil }
-	all, _ := simulated(t, sim.Spec{Iggy: iggytest.V09})
-	plugins := [][]string{{"Plugin, on Iggy 0.9", "Turns off", "Logged"}}
-	for _, p := range []struct {
-		kind   string
-		module fx.Option
+	const (
+		overlap, reads, produceSyncs = fastpath.OverlappingProduce, fastpath.ConcurrentReads, fastpath.SharedProduceSyncs
+		zeroCopy, attached           = fastpath.ZeroCopyFetch, fastpath.AttachedEntries
+	)
+	wrappers := map[string]struct {
+		parts []any
+		off   []string
 	}{
-		{"backend decorator", plugin.New("p", decorator)},
-		{"concurrent backend decorator", plugin.New("p", plugin.Concurrent, decorator)},
-		{"coordinator decorator", plugin.New("p", plugin.CoordinatorDecorator(func(next coordinator.Coordinator) coordinator.Coordinator { return plainCoordinator{next} }))},
-		{"middleware", plugin.New("p", middleware)},
-		{"concurrent middleware for share groups", plugin.New("p", plugin.Concurrent, plugin.ShareGroups, middleware)},
-		{"Produce filter", plugin.New("p", plugin.Filter{Topics: []string{"*"}, Produce: accept})},
-		{"Fetch filter", plugin.New("p", plugin.Filter{Topics: []string{"*"}, Fetch: accept})},
-	} {
-		kept, logged := simulated(t, sim.Spec{Iggy: iggytest.V09, Modules: []sim.Module{p.module}})
-		off := slices.DeleteFunc(slices.Clone(all), func(name string) bool { return slices.Contains(kept, name) })
-		plugins = append(plugins, []string{p.kind, strings.Join(off, ", "), strings.Join(logged, " ")})
+		"backend decorator":                      {[]any{decorator}, []string{overlap, reads, produceSyncs, zeroCopy, attached}},
+		"concurrent backend decorator":           {[]any{plugin.Concurrent, decorator}, []string{zeroCopy, attached}},
+		"coordinator decorator":                  {[]any{groups}, nil},
+		"middleware":                             {[]any{middleware}, []string{overlap, produceSyncs, zeroCopy, "share groups"}},
+		"concurrent middleware for share groups": {[]any{plugin.Concurrent, plugin.ShareGroups, middleware}, []string{produceSyncs, zeroCopy}},
+		"Produce filter":                         {[]any{plugin.Filter{Topics: []string{"*"}, Produce: accept}}, []string{overlap, produceSyncs}},
+		"Fetch filter":                           {[]any{plugin.Filter{Topics: []string{"*"}, Fetch: accept}}, []string{zeroCopy}},
 	}
-	generatedtest.File(t, "testdata/capabilities.txt", generatedtest.Table(setups)+"\n"+generatedtest.Table(plugins))
+	onIggy := []string{overlap, reads, fastpath.SharedCommitSyncs, zeroCopy, attached}
+	for name, store := range map[string]struct {
+		spec  sim.Spec
+		paths []string
+	}{
+		// A simulated disk has no sendfile.
+		"embedded": {
+			sim.Spec{Embedded: true, Configure: func(c *app.Config) { c.Storage.Sync = true }},
+			[]string{overlap, produceSyncs, fastpath.SharedCommitSyncs, attached},
+		},
+		"Iggy":      {sim.Spec{Iggy: iggytest.V09}, onIggy},
+		"scale-out": {sim.Spec{Iggy: iggytest.V09, Mode: sim.Active}, onIggy},
+	} {
+		all, logged := simulated(t, store.spec)
+		require.Subset(t, all, store.paths, "%s, behind the gateway's own wrappers", name)
+		require.Empty(t, logged, name)
+		for kind, wrapper := range wrappers {
+			store.spec.Modules = []sim.Module{plugin.New("p", wrapper.parts...)}
+			kept, logged := simulated(t, store.spec)
+			want := slices.DeleteFunc(slices.Clone(all), func(name string) bool { return slices.Contains(wrapper.off, name) })
+			require.Equal(t, want, kept, "%s on %s", kind, name)
+			for _, path := range store.paths {
+				named := slices.ContainsFunc(logged, func(line string) bool {
+					return strings.Contains(line, `"plugin": "p"`) && strings.Contains(line, path)
+				})
+				require.Equal(t, !slices.Contains(kept, path), named, "%s on %s: %s in %v", kind, name, path, logged)
+			}
+		}
+	}
 }

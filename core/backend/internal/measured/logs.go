@@ -84,10 +84,9 @@ func (b *Backend) DescribeProducers(ctx context.Context, p backend.Partition) ([
 	return states, c.end(err)
 }
 
-// RangeReader is for the gateway's Fetch handler. A range is measured as a Read.
-func (b *Backend) RangeReader(self backend.Logs) rangelog.Reader {
-	read := rangelog.Of(b.Backend)
-	if own, _ := self.(*Backend); own != b || read == nil {
+// measureRanges returns a reader whose ranges are measured as a Read, or nil if read is nil.
+func (b *Backend) measureRanges(read rangelog.Reader) rangelog.Reader {
+	if read == nil {
 		return nil
 	}
 	return func(ctx context.Context, p backend.Partition, offset int64, maxBytes int) (rangelog.Batches, bool) {

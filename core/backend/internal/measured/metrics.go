@@ -8,6 +8,7 @@ import (
 
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/internal/requests/tracer"
+	"github.com/iggykafka/gateway/internal/storage/fastpath"
 	"github.com/iggykafka/gateway/internal/util/metric"
 )
 
@@ -106,5 +107,8 @@ func New(b backend.Backend, reg prometheus.Registerer, tracer *tracer.Tracer) (*
 	if err := set.Register(reg); err != nil {
 		return nil, fmt.Errorf("register backend metrics: %w", err)
 	}
+	paths := fastpath.Of(b)
+	paths.Ranges = m.measureRanges(paths.Ranges)
+	m.Offer = fastpath.NewOffer(m, paths)
 	return m, nil
 }

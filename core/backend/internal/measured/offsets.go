@@ -7,19 +7,12 @@ import (
 	"github.com/google/uuid"
 
 	"github.com/iggykafka/gateway/core/backend"
-	"github.com/iggykafka/gateway/internal/storage"
 )
 
 // CommitOffsets implements backend.Offsets.
 func (b *Backend) CommitOffsets(ctx context.Context, group string, commits []backend.Commit) error {
 	ctx, c := b.begin(ctx, b.ops.commitOffsets)
 	return c.end(b.Backend.CommitOffsets(ctx, group, commits))
-}
-
-// TakesAttachedEntries implements storage.AttachedEntryTaker.
-func (b *Backend) TakesAttachedEntries(self backend.Offsets) bool {
-	own, _ := self.(*Backend)
-	return own == b && storage.TakesAttachedEntries(b.Backend)
 }
 
 // FetchOffsets implements backend.Offsets.

@@ -8,7 +8,6 @@ import (
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/internal/scaleout"
 	"github.com/iggykafka/gateway/internal/scaleout/peer"
-	"github.com/iggykafka/gateway/internal/storage"
 )
 
 // pageBytes is the size at which a page of group states is full.
@@ -111,12 +110,6 @@ func (b *Backend) CommitOffsets(ctx context.Context, group string, commits []bac
 	// A context's values are not sent. OffsetLimitFor reveals whether ctx comes from backend.WithAdmittedOffsets.
 	_, err := commitOffsets.onController(ctx, b, groupCommits{group, commits, backend.OffsetLimitFor(ctx, 1) > 1})
 	return err
-}
-
-// TakesAttachedEntries implements storage.AttachedEntryTaker.
-func (b *Backend) TakesAttachedEntries(self backend.Offsets) bool {
-	own, _ := self.(*Backend)
-	return own == b && storage.TakesAttachedEntries(b.Store)
 }
 
 // AdmitOffsets implements backend.OffsetLimit.

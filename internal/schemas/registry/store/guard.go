@@ -12,8 +12,7 @@ import (
 	"golang.org/x/time/rate"
 
 	"github.com/iggykafka/gateway/core/backend"
-	"github.com/iggykafka/gateway/internal/filerange/rangelog"
-	"github.com/iggykafka/gateway/internal/storage"
+	"github.com/iggykafka/gateway/internal/storage/fastpath"
 )
 
 var errOwned = fmt.Errorf("%w: %s belongs to the gateway's schema registry", backend.ErrInternalTopic, TopicName)
@@ -22,6 +21,7 @@ var errOwned = fmt.Errorf("%w: %s belongs to the gateway's schema registry", bac
 // registry. It would append without the condition that this one relies on, and the two would assign the same IDs.
 type guard struct {
 	backend.Backend
+	fastpath.Offer
 	log      *zap.Logger
 	warnings rate.Sometimes
 }
@@ -29,33 +29,13 @@ type guard struct {
 // Guard returns a backend that protects the topic. It wraps the backend instead of the Produce handler, because any
 // Produce middleware turns off imports into all mirrors.
 func Guard(inner backend.Backend, log *zap.Logger) backend.Backend {
-	return &guard{inner, log, rate.Sometimes{Interval: time.Minute}}
+	g := &guard{Backend: inner, log: log, warnings: rate.Sometimes{Interval: time.Minute}}
+	g.Offer = fastpath.NewOffer(g, fastpath.Of(inner))
+	return g
 }
 
 // Unwrap implements backend.Wrapper.
 func (g *guard) Unwrap() backend.Backend { return g.Backend }
-
-// Concurrency implements backend.Concurrent.
-func (g *guard) Concurrency(self backend.Logs) backend.Concurrency {
-	if own, _ := self.(*guard); own != g {
-		return backend.Concurrency{}
-	}
-	return backend.ConcurrencyOf(g.Backend)
-}
-
-// RangeReader implements rangelog.Provider.
-func (g *guard) RangeReader(self backend.Logs) rangelog.Reader {
-	if own, _ := self.(*guard); own != g {
-		return nil
-	}
-	return rangelog.Of(g.Backend)
-}
-
-// TakesAttachedEntries implements storage.AttachedEntryTaker.
-func (g *guard) TakesAttachedEntries(self backend.Offsets) bool {
-	own, _ := self.(*guard)
-	return own == g && storage.TakesAttachedEntries(g.Backend)
-}
 
 // owns reports whether id is the protected topic. If the topic cannot be looked up, owns returns false, and leaves it
 // to the guarded call to report the error.

@@ -16,7 +16,7 @@ import (
 	"github.com/iggykafka/gateway/internal/scaleout"
 	"github.com/iggykafka/gateway/internal/schemas/registry/catalog"
 	"github.com/iggykafka/gateway/internal/schemas/registry/store"
-	"github.com/iggykafka/gateway/internal/storage"
+	"github.com/iggykafka/gateway/internal/storage/fastpath"
 )
 
 func TestGuardRefusesOnlyWhatHarmsTheRegistry(t *testing.T) {
@@ -173,27 +173,21 @@ func TestMigratedTopicKeepsItsConfigsWithoutNeed(t *testing.T) {
 	require.Equal(t, configs, at.Overrides)
 }
 
-// withRanges can return batches as ranges of files.
-type withRanges struct{ backend.Backend }
-
-func (withRanges) RangeReader(backend.Logs) rangelog.Reader {
-	return func(context.Context, backend.Partition, int64, int) (rangelog.Batches, bool) {
-		return rangelog.Batches{}, false
-	}
+// withFastPaths has the fast paths that bypass a method.
+type withFastPaths struct {
+	backend.Backend
+	fastpath.Offer
 }
 
-func TestGuardKeepsFetchWithoutCopying(t *testing.T) {
-	b := store.Guard(withRanges{}, zap.NewNop())
-	require.NotNil(t, rangelog.Of(b))
-	require.Nil(t, b.(rangelog.Provider).RangeReader(noLookups{b}), "a decorator's Read must not be bypassed")
-}
-
-type withAttachedEntries struct{ backend.Backend }
-
-func (withAttachedEntries) TakesAttachedEntries(backend.Offsets) bool { return true }
-
-func TestGuardTakesAttachedEntries(t *testing.T) {
-	b := store.Guard(withAttachedEntries{}, zap.NewNop())
-	require.True(t, storage.TakesAttachedEntries(b))
-	require.False(t, b.(storage.AttachedEntryTaker).TakesAttachedEntries(noLookups{b}), "a decorator's ChangeEntries must not be bypassed")
+func TestGuardKeepsFastPaths(t *testing.T) {
+	inner := new(withFastPaths)
+	inner.Offer = fastpath.NewOffer(inner, fastpath.Paths{
+		Ranges: func(context.Context, backend.Partition, int64, int) (rangelog.Batches, bool) {
+			return rangelog.Batches{}, false
+		},
+		AttachedEntries: true,
+	})
+	b := store.Guard(inner, zap.NewNop())
+	require.Equal(t, []string{fastpath.ZeroCopyFetch, fastpath.AttachedEntries}, fastpath.Of(b).Names())
+	require.Zero(t, b.(fastpath.Provider).FastPaths(noLookups{b}), "a decorator's methods must not be bypassed")
 }
