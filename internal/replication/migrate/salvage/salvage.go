@@ -231,11 +231,21 @@ func (s *saver) makeAppendable(ctx context.Context, p *pair.Pair, snapshot *obse
 	return "the target lacked it, so it was created there with the source's partitions and configs"
 }
 
-// reportWrites finds the partitions that have received records while they were saved.
+// reportWrites finds the partitions that have received records while they were saved, and those for which that cannot
+// be ruled out, because the later snapshot could not read them.
 func (s *saver) reportWrites(before, after *observe.Snapshot) {
+	const unchecked = "it cannot be checked for new records, so repeat this: %v"
 	for _, t := range after.Topics {
+		if !t.Source.Known() { // such a topic lists no partitions
+			s.findings.Add(assess.Error, t.Name, unchecked, t.Source.Err)
+		}
 		for _, p := range t.Partitions {
-			if earlier := before.Partition(p.Name); earlier == nil || earlier.SourceBounds.Value.End < p.SourceBounds.Value.End {
+			earlier := before.Partition(p.Name)
+			isNew := earlier == nil || earlier.SourceRef() != p.SourceRef() // a recreated topic has another ID
+			switch {
+			case !p.SourceBounds.Known():
+				s.findings.Add(assess.Error, p.Name.String(), unchecked, p.SourceBounds.Err)
+			case isNew || earlier.SourceBounds.Value.End < p.SourceBounds.Value.End:
 				s.findings.Add(assess.Error, p.Name.String(), "the source still gets records; keep its producers away, and repeat this")
 			}
 		}
