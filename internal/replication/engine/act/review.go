@@ -52,7 +52,7 @@ func (r *Run) runReviewSteps(ctx context.Context, settingsDue bool) (snapshot *o
 	if err != nil {
 		return nil, err
 	}
-	r.tailGuard.Watch(r.jobs)
+	r.tailGuard.Watch(snapshot, r.jobs)
 	if err := r.reviewRecords(ctx, snapshot); err != nil {
 		return nil, err
 	}

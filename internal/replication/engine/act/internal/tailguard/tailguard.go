@@ -23,25 +23,38 @@ import (
 	"github.com/iggykafka/gateway/internal/replication/engine/observe"
 )
 
+// TailChecker is the part of a [copier.Pool] that a Guard uses.
+type TailChecker interface {
+	CheckTails(ctx context.Context, jobs []*copier.Job) (intact bool, err error)
+}
+
 // Guard decides whether changes that were read from the source may be made on the target. It borrows the clients and
 // the jobs of the workers that copy the records, so it may be asked only while no worker copies.
 type Guard struct {
-	workers *copier.Pool
+	workers TailChecker
 	jobs    []*copier.Job
 	timeout time.Duration
-	// uncheckedSince is the time since which some partition could not be checked. It is zero if the last check covered
-	// all partitions.
+	// uncheckedSince is the time since which some partition could not be checked. It is zero if all partitions
+	// have been checked since, by Allows or by the jobs themselves.
 	uncheckedSince time.Time
 }
 
 // New returns a Guard. timeout is how long changes wait while a partition cannot be checked. After that they are
 // allowed, because the removal of a permission must not wait for ever for an offline partition.
-func New(workers *copier.Pool, timeout time.Duration) *Guard {
+func New(workers TailChecker, timeout time.Duration) *Guard {
 	return &Guard{workers: workers, timeout: timeout}
 }
 
 // Watch sets the jobs whose partitions Allows checks. Each review calls it.
-func (g *Guard) Watch(jobs []*copier.Job) { g.jobs = jobs }
+//
+// Allows is called only when there is a change to make, so it may never see that an outage has ended. Watch notices
+// that instead. Otherwise the next outage would count as having lasted since the earlier one, and no change would wait.
+func (g *Guard) Watch(snapshot *observe.Snapshot, jobs []*copier.Job) {
+	g.jobs = jobs
+	if !slices.ContainsFunc(jobs, awaitsCheck) && !slices.ContainsFunc(snapshot.Topics, hasUnreadableMirror) {
+		g.uncheckedSince = time.Time{}
+	}
+}
 
 // Allows checks the source for lost tails, and reports whether the changes that the caller has read before this call
 // may be made. If it finds a lost tail, that is stored in the state topic, and Allows returns false until an operator
@@ -74,6 +87,8 @@ func (g *Guard) Allows(ctx context.Context, snapshot *observe.Snapshot) (bool, e
 }
 
 func isAbandoned(job *copier.Job) bool { return job.State() == partition.Abandoned }
+
+func awaitsCheck(job *copier.Job) bool { return !job.IsChecked() && !isAbandoned(job) }
 
 // hasUnreadableMirror reports whether a mirrored topic has a partition that the review could not read on one side. Such
 // a partition has no job, so CheckTails does not cover it.
