@@ -94,3 +94,22 @@ func TestLostBatchIsNoDuplicate(t *testing.T) {
 		require.Equal(t, storedAt(2), f.append(0, pair(1)))
 	}, configured("retention.ms", "60000"))
 }
+
+func TestLeavingSavesMoreProducersThanOneRoundHolds(t *testing.T) {
+	t.Parallel()
+	const partitions, producers = 3, maxProducerChanges/3 + 1
+	f := newWriterFakes(t, partitions, configured("retention.bytes", "1000000000"))
+	for id := range int64(producers) {
+		var batches []backend.Append
+		for index := range int32(partitions) {
+			batches = append(batches, backend.Append{Partition: f.id(index), Batch: by(id, 0, "v").Batch(t)})
+		}
+		for _, appended := range f.Append(t.Context(), batches) {
+			require.NoError(t, appended.Err)
+		}
+	}
+	f.again()
+	for index := range int32(partitions) {
+		require.Equal(t, producers, f.Journal.Keys(metastore.ProducerPrefix(f.id(index))))
+	}
+}
