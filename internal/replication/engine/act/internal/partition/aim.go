@@ -51,9 +51,9 @@ func (e Observed) apply(m *Machine, now time.Time) Actions {
 }
 
 func (a *aim) update(seenAt time.Time, source cluster.Bounds) {
-	a.end = min(a.end, source.End) // a log that has become shorter may never reach the old aim
-	readableNow := min(a.end, source.LastStable)
-	a.readableEnd = max(a.readableEnd, readableNow)
+	// A log that has become shorter may never reach the old aim, or the old readable aim.
+	a.end = min(a.end, source.End)
+	a.readableEnd = min(a.end, max(a.readableEnd, source.LastStable))
 
 	// If a transaction is open, the oldest one begins at the last stable offset.
 	noneOpen := source.LastStable == source.End
