@@ -132,3 +132,10 @@ func TestAnswer(t *testing.T) {
 `, Answer(context.Background(), h, handler.Call{}, req))
 	require.ErrorContains(t, ParseRequest(`{"Gruops": []}`, req), "no field Gruops")
 }
+
+func TestParseRequestRefusesANumberThatOverflows(t *testing.T) {
+	req := kmsg.NewPtrProduceRequest()
+	require.NoError(t, ParseRequest(`{"Acks": 32767}`, req))
+	require.ErrorContains(t, ParseRequest(`{"Acks": 65537}`, req), "does not fit int16")
+	require.ErrorContains(t, ParseRequest(`{"Listeners": [{"Port": 65536}]}`, kmsg.NewPtrBrokerRegistrationRequest()), "does not fit uint16")
+}

@@ -15,8 +15,8 @@ var uuidType = reflect.TypeFor[[16]byte]()
 
 // ParseRequest fills req from a JSON object whose keys are the names of its Go fields, such as {"Groups":
 // ["g"]}. Omitted fields get the protocol's defaults, and req keeps its version. A UUID is written as a
-// string. So is a byte slice, which gets the string's own bytes, without Base64. An unknown field or a value
-// of the wrong type is an error.
+// string. So is a byte slice, which gets the string's own bytes, without Base64. An unknown field, a value
+// of the wrong type or a number that overflows its field is an error.
 func ParseRequest(text string, req kmsg.Request) error {
 	v := reflect.ValueOf(req).Elem()
 	setDefaults(v)
@@ -65,12 +65,12 @@ func assign(v reflect.Value, doc any, path string) error {
 			return nil
 		}
 	case json.Number:
-		if n, err := x.Int64(); err == nil && v.CanInt() {
+		if n, err := x.Int64(); err == nil && v.CanInt() && !v.OverflowInt(n) {
 			v.SetInt(n)
 			return nil
 		}
-		if n, err := x.Int64(); err == nil && n >= 0 && v.CanUint() {
-			v.SetUint(uint64(n)) // #nosec G115 -- not negative
+		if n, err := strconv.ParseUint(x.String(), 10, 64); err == nil && v.CanUint() && !v.OverflowUint(n) {
+			v.SetUint(n)
 			return nil
 		}
 		if f, err := x.Float64(); err == nil && v.CanFloat() {
