@@ -17,8 +17,8 @@ import (
 )
 
 // An action that has succeeded redirects to its own page, with its outcome in the URL, so that the browser has no POST
-// to repeat. This file turns such a URL into a message. It shows only numbers and the names of topics and configs that
-// exist, so no record gets into the browser's history, and no link can put its own text on the page.
+// to repeat. This file turns such a URL into a message. The message has only numbers and the names of topics and configs
+// that exist, so no record gets into the browser's history. The breadcrumb does show the URL's name parameter, escaped.
 
 // redirect is the URL that a builder returns in place of a page's data.
 type redirect string

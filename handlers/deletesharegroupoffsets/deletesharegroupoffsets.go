@@ -43,7 +43,7 @@ func (d deleter) delete(ctx context.Context, call handler.Call, req *kmsg.Delete
 		result := kmsg.DeleteShareGroupOffsetsResponseTopic{Topic: t.Topic}
 		topic, err := d.Topic(ctx, call, t.Topic) // looks the topic up, and checks READ permission
 		if err == nil {
-			// Fenced normally just calls the function. But a replica's request names its source in a
+			// ChangeFenced normally just calls the function. But a replica's request names its source in a
 			// tagged field, and takes effect only while the topic is a mirror of that source.
 			var existed bool
 			err = topicadmin.ChangeFenced(ctx, d.Topics, topic, &t.UnknownTags, func() (err error) {

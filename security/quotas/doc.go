@@ -41,7 +41,8 @@
 // Clients choose their client IDs, and could create any number of accounts, so
 // quotas.max_accounts limits them. An account with no usage in any window is
 // removed, which has no visible effect. At the limit, a user's new clients share
-// one account, separate from those of other users.
+// up to 32 overflow accounts, one in each shard. If a shard has no overflow account
+// left, the new clients of all further users share one account there.
 //
 // # Charges
 //

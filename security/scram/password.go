@@ -61,9 +61,9 @@ func (p *Passwords) Only(mechanisms []string) *Passwords {
 }
 
 // Check reports whether a password matches the user's credential for either
-// mechanism. It takes the same time whether or not the user exists, and less
-// for a cached password. It returns an error only if ctx is done before the
-// check can start.
+// mechanism. An unknown user takes as long as one whose credentials have the
+// typical iteration count, and a cached password takes less. It returns an error
+// only if ctx is done before the check can start.
 func (p *Passwords) Check(ctx context.Context, user, password string) (bool, error) {
 	if err := ctx.Err(); err != nil {
 		return false, err

@@ -136,9 +136,9 @@ type Compaction struct {
 	// compaction under min.cleanable.dirty.ratio or max.compaction.lag.ms (default
 	// 15s; minimum 100ms).
 	Interval time.Duration `config:"interval"`
-	// Memory is the maximum size of the table of record keys that one compaction pass
-	// builds, at 64 bytes per key (default 128MiB; minimum 64KiB). Keys that do not
-	// fit are left for the next pass. A batch that is larger than this after
+	// Memory is the maximum size of compaction's table of record keys, at 64 bytes per
+	// key (default 128MiB; minimum 64KiB). One pass builds up to 16 tables in turn, and
+	// leaves further keys for the next pass. A batch that is larger than this after
 	// decompression stops compaction of its partition.
 	Memory int64 `config:"memory"`
 	// Rate is the maximum number of bytes per second that compaction reads and writes,

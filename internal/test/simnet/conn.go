@@ -29,7 +29,7 @@ type stream struct {
 	busyUntil time.Time
 }
 
-// segment is the bytes of one write. Without bytes, it is the end of the stream.
+// segment is the bytes of one write, or on a narrow link, of one packet of it. Without bytes, it is the end of the stream.
 type segment struct {
 	data []byte
 	due  time.Time

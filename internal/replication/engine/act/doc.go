@@ -37,6 +37,6 @@
 //     checkpoints, the records in which an application such as Kafka Connect stores how far it has come.
 //  4. A run judges nothing. It adds what it knows to a snapshot, and package assess returns the verdict on that.
 //  5. A run changes access, moves a commit back or removes one only if the source had lost no tail when the change was
-//     read, or if an operator has accepted the loss.
+//     read, or if an operator has accepted the loss. If a partition cannot be checked, the change is made after a timeout.
 //  6. A mirror deletes records only if its source is known not to have lost them, or has no way to report such a loss.
 package act

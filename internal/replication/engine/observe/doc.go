@@ -1,5 +1,6 @@
 // Package observe reads the two sides of a migration, the source cluster and the target cluster, and says how certain
-// each reading is. It leaves judgments to package assess, and changes to package act.
+// each reading is. It leaves judgments to package assess, and changes to package act. Its only write is to the state: when a
+// run finds that the target has promoted a mirror, it stores that.
 //
 // A run is a process that copies topics and groups from the source to the target. Its scope says which ones are selected,
 // and it stores its progress, the state, in a topic on the target. Runs, and commands such as status, call

@@ -139,7 +139,7 @@ func (c *Catalog) Config(subject string, inherit bool) (Fields, error) {
 	return fields, nil
 }
 
-// SetConfig changes the fields of a config that a request has. An empty value removes a field.
+// SetConfig changes the fields of a config that a request has. An empty value removes only an unsupported field.
 func (c *Catalog) SetConfig(subject string, request Fields) ([]Record, error) {
 	if feature := request.unsupported(); feature != "" {
 		return nil, Unsupported(feature)

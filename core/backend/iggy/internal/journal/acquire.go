@@ -74,7 +74,7 @@ func (a *acquirer) run(ctx context.Context) error {
 		switch {
 		case err == nil:
 			return nil
-		case a.opts.Standby && (owned || errors.Is(err, errResync)): // a standby waits for as long as it takes
+		case a.opts.Standby && (owned || errors.Is(err, errResync)): // a standby waits for the owner for as long as it takes
 			restarts, attempt = 0, 0
 		case owned, isFinal(err):
 			return err
@@ -87,7 +87,7 @@ func (a *acquirer) run(ctx context.Context) error {
 		if pause(ctx, attempt) != nil {
 			return unavailable(errors.Join(err, ctx.Err()))
 		}
-		if attempt >= quietAttempts { // a standby never gives up, so only the log can show why it waits
+		if attempt >= quietAttempts { // a standby may retry such an error for ever, so only the log can show why it waits
 			stuck.Do(func() { a.opts.Log.Warn("cannot open the gateway's journal; will retry", zap.Error(err)) })
 		}
 	}

@@ -66,7 +66,7 @@ type Options struct {
 	Gate Gate
 	// Grace, if set, is how long after a renewal Current succeeds without waiting for the next. A
 	// standby takes over after that time if the owner seems dead. Renew then defaults to a third
-	// of it. It grows while writes are slow. It needs Standby, and reserves the key "grace".
+	// of it. It grows while writes are slow. It needs a timed lease, and reserves the key "grace".
 	Grace time.Duration
 	// StoreSlowWrites makes SlowWrite work, and reserves the key "grace".
 	StoreSlowWrites bool

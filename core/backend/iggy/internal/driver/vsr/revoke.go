@@ -32,8 +32,8 @@ import (
 // Both were tested on 0.9.0-edge.5. The protocol crate of 0.9.0 documents the first, and the server's later source
 // still has the second. In case a server differs, the gateway goes on after the settler's timeout.
 //
-// Writer epochs would hide late sends without the server's help. A lone gateway has none, because they
-// enlarge every message and delay a restart after a crash.
+// Writer epochs would hide late sends without the server's help. A lone gateway stamps them only under a
+// timed lease, as behind a proxy, because they enlarge every message and delay a restart after a crash.
 type revoker struct {
 	nodes   *cluster.Cluster
 	leader  *cluster.Route
