@@ -136,3 +136,33 @@ func TestOpenLettersThatTranslatedOffsetsLeaveBehindNeedConsent(t *testing.T) {
 	p.options.AcceptedKinds = nil
 	p.mustFinish()
 }
+
+func TestADeadLetterTopicIsPromotedOnlyWithItsJobs(t *testing.T) {
+	for _, letters := range []string{"dlq.auto.orders.letters", "dlq.named"} {
+		t.Run(letters, func(t *testing.T) {
+			p := sameOrders(t)
+			if letters == "dlq.named" {
+				_, err := p.source.Admin.CreateTopic(t.Context(), 1, 1, map[string]*string{"errors.deadletterqueue.group.enable": new("true")}, letters)
+				require.NoError(t, err)
+				_, err = (&kmsg.IncrementalAlterConfigsRequest{Resources: []kmsg.IncrementalAlterConfigsRequestResource{{
+					ResourceType: kmsg.ConfigResourceTypeGroupConfig, ResourceName: "workers",
+					Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{{Name: "errors.deadletterqueue.topic.name", Value: &letters}},
+				}}}).RequestWith(t.Context(), p.source.Client)
+				require.NoError(t, err)
+			}
+			work(t, p.source, map[int64]kgo.AckStatus{1: kgo.AckReject, 2: kgo.AckRelease})
+			awaitFailed(t, p.source, "1 dead-letter")
+			p.source.Commit(t, "billing", "orders", 0, 4)
+			p.run()
+			leave := join(t, p.source, "billing")
+			require.Contains(t, p.refusedFinish(), "it has the dead letters of orders")
+			require.True(t, p.isMirror(letters))
+
+			work(t, p.source, map[int64]kgo.AckStatus{2: kgo.AckReject})
+			awaitFailed(t, p.source, "1 dead-letter", "2 dead-letter")
+			leave()
+			p.mustFinish()
+			awaitFailed(t, p.target, "1 dead-letter", "2 dead-letter")
+		})
+	}
+}

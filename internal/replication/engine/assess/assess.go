@@ -148,6 +148,7 @@ func (a *assessor) assessBothSides(verdict *Verdict) {
 	for _, topic := range a.Snapshot.Topics {
 		a.assessTopic(topic, a.topicVerdicts[topic.Name])
 	}
+	a.holdLettersWithTheirJobs()
 	a.unreliableTopics = topicsHaving(verdict.Topics, Recreated, Stopped, Stale, Unknown)
 	for _, group := range a.Snapshot.Groups {
 		verdict.Groups = append(verdict.Groups, a.assessGroup(group))
