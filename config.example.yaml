@@ -222,10 +222,10 @@ storage:
     # minimum 100ms).
     interval: 15s
 
-    # The maximum size of the table of record keys that one compaction pass
-    # builds, at 64 bytes per key (default 128MiB; minimum 64KiB). Keys that do
-    # not fit are left for the next pass. A batch that is larger than this after
-    # decompression stops compaction of its partition.
+    # The maximum size of compaction's table of record keys, at 64 bytes per key
+    # (default 128MiB; minimum 64KiB). One pass builds up to 16 tables in turn,
+    # and leaves further keys for the next pass. A batch that is larger than
+    # this after decompression stops compaction of its partition.
     memory: 128MiB
 
     # The maximum number of bytes per second that compaction reads and writes,
