@@ -3,6 +3,7 @@
 package compat_test
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -22,10 +23,10 @@ func TestRollbackToLatestRelease(t *testing.T) {
 		observe func(t *testing.T, p program, fixture string) string
 	}{
 		"embedded-clean":    {recordClean, observeEmbedded},
-		"embedded-features": {recordFeatures, observeEmbedded},
+		"embedded-features": {recordFeatures, listingBookmark(observeEmbedded)},
 		"embedded-replay":   {recordReplay, observeEmbedded},
-		"iggy-record":       {recordOnFake("record"), observeFake},
-		"iggy-batch":        {recordOnFake("batch"), observeFake},
+		"iggy-record":       {recordOnFake("record"), listingBookmark(observeFake)},
+		"iggy-batch":        {recordOnFake("batch"), listingBookmark(observeFake)},
 		"follower":          {recordFollower, continueFollowing},
 		"lost-start":        {recordLostStart, observeLostStart},
 		"migration":         {recordMigration, finishMigration},
@@ -40,6 +41,19 @@ func TestRollbackToLatestRelease(t *testing.T) {
 			test.record(t, current(), fixture)
 			require.Equal(t, readFile(t, fixture, expectedFile), test.observe(t, old, fixture))
 		})
+	}
+}
+
+// listingBookmark requires the one difference of the latest release, and returns the rest of what it finds: it takes the
+// commit that says which dead letters are open for that of an ordinary group.
+func listingBookmark(observe func(*testing.T, program, string) string) func(*testing.T, program, string) string {
+	const bookmark = `group __dlq.jobs:workers state=Empty type="" protocol=""
+  committed dlq.auto.jobs.letters/0 offset=0 epoch=-1 metadata=""
+`
+	return func(t *testing.T, p program, fixture string) string {
+		before, after, found := strings.Cut(observe(t, p, fixture), bookmark)
+		require.True(t, found, "the release has lost the bookmark")
+		return before + after
 	}
 }
 
