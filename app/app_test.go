@@ -37,7 +37,7 @@ func TestWrongCommandLines(t *testing.T) {
 		"consum":                   `unknown command "consum" (did you mean consume?); see kafka-gateway`,
 		"apis 15":                  `apis takes no "15"; see kafka-gateway apis`,
 		"offsets":                  "offsets needs a command: export, import, list; see kafka-gateway offsets",
-		"group seek billing":       `unknown command "seek" of groups (did you mean groups reset?); it has alter, configs, delete, describe, forget, list, reset; see kafka-gateway groups`,
+		"group seek billing":       `unknown command "seek" of groups (did you mean groups reset?); it has alter, configs, delete, describe, drop, failed, forget, list, reset, retry; see kafka-gateway groups`,
 		"topic produce orders":     `unknown command "produce" of topics (did you mean produce?); it has accept-loss, alter, create, delete, describe, list, move, trim; see kafka-gateway topics`,
 		"storage fix":              `unknown command "fix" of storage; it has backup, init, repair, restore, verify; see kafka-gateway storage`,
 		"storage verify --execute": "unknown flag: --execute; see kafka-gateway storage verify",

@@ -27,8 +27,9 @@ func clientsList(o *options) *cobra.Command {
 	var query traffic.ClientQuery
 	var by string
 	c := &cobra.Command{Use: "list", Short: "List the busiest clients of the last minute, with their topics", Args: none,
-		Long: fmt.Sprintf("List the %d busiest clients of the last minute, with their topics: first those that write most, then those that read most.", traffic.ListedClients) +
-			"\nRates are per second. Bytes are counted as they are compressed. Native Iggy clients are not counted.",
+		Long: fmt.Sprintf("List the %d busiest clients of the last minute, with their topics: first those that\n", traffic.ListedClients) +
+			"write most, then those that read most. Rates are per second, and bytes are counted as\n" +
+			"they are compressed. Native Iggy clients are not counted.",
 		Example:    "  kafka-gateway clients list --topic orders\n  kafka-gateway clients list --by user",
 		SuggestFor: []string{"top"},
 	}

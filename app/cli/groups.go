@@ -21,7 +21,7 @@ import (
 
 // groups returns the "groups" command, which only holds subcommands.
 func groups(o *options) *cobra.Command {
-	return family("groups", "List, describe, configure, reset and delete groups, and handle failed jobs",
+	return family("groups", "List, describe, reset and delete groups; retry failed jobs",
 		groupsList(o), groupsDescribe(o), groupsReset(o), groupsDelete(o), groupsForget(o), groupsConfigs(o), groupsAlter(o),
 		groupsFailed(o), groupsRetry(o), groupsDrop(o))
 }

@@ -21,10 +21,10 @@ func groupsRetry(o *options) *cobra.Command {
 	return withJobAction(o, failedjobs.Retry, &cobra.Command{
 		Use:   "retry GROUP",
 		Short: "Run a share group's failed jobs again",
-		Long: "Run a share group's failed jobs again, each with all its deliveries. The workers keep running,\n" +
-			"and no other group gets the jobs. At most 1,000 wait in a partition at a time, so the command\n" +
-			"lasts until the workers have taken the rest. If it is interrupted, run it again. With --all, it\n" +
-			"drops the dead letters of expired jobs.",
+		Long: "Run a share group's failed jobs again, each with all its deliveries. The workers keep\n" +
+			"running, and no other group gets the jobs. At most 1,000 wait in a partition at a time,\n" +
+			"so the command lasts until the workers have taken the rest. If it is interrupted, run it\n" +
+			"again. With --all, it drops the dead letters of expired jobs.",
 		Example: "  kafka-gateway groups retry workers --all\n" +
 			"  kafka-gateway groups retry workers --job jobs:0:17 --execute",
 		SuggestFor: []string{"replay", "redrive", "requeue"},
@@ -54,7 +54,7 @@ type jobChange struct {
 func withJobAction(o *options, action failedjobs.Action, c *cobra.Command) *cobra.Command {
 	change := &jobChange{action: action}
 	var jobArgs []string
-	c.Long += "\n\nGive --job or --all. Without --execute, the command only counts the jobs. --timeout applies to\neach request."
+	c.Long += "\n\nGive --job or --all. Without --execute, the command only counts the jobs.\n--timeout applies to each request."
 	c.Args = requireOneName("group")
 	c.RunE = func(c *cobra.Command, args []string) error {
 		if err := change.choose(jobArgs); err != nil {
