@@ -84,7 +84,7 @@ func checkCommandsExist(t *testing.T, binary string) {
 // checkManagementExamples runs the examples of docs/cli.md in order against a gateway.
 func checkManagementExamples(t *testing.T, binary string) {
 	commands := indentedLines(pagetest.Read(t, repository.Path("docs/cli.md")).Section(t, "Manage a cluster"))
-	require.Len(t, commands, 10)
+	require.Len(t, commands, 11)
 	addr := gatewaytest.Start(t)
 	for _, command := range commands {
 		args := strings.Fields(strings.ReplaceAll(command, "127.0.0.1:9092", addr))[1:]
