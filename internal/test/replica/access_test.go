@@ -79,6 +79,7 @@ func TestWriteOnAllTopicsDoesNotCoverTheState(t *testing.T) {
 
 func TestRemediesNameKeys(t *testing.T) {
 	embedded(t, func(t *testing.T, s *scene) {
+		s.replica.Config.Replica.Groups = []string{"*"} // or the replica would not begin, because the source may hide groups
 		s.authorize()
 		s.must(s.source, "acls create --allow-principal admin --operation alter --cluster")
 		s.Await("the remedy", func() bool {
