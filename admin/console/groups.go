@@ -66,7 +66,8 @@ func (gp groupPages) list(ctx context.Context, r *http.Request) (any, error) {
 	rows := groupRows(found)
 	p.Sort = groupColumns.requested(r, sortable{page: "page", initial: "name"})
 	p.Pager = paged(r, "groups", "page", len(rows), pageSize)
-	if p.Groups, err = gp.loadPage(ctx, rows, p.Sort, p.Pager); err != nil {
+	p.Groups, err = gp.loadPage(ctx, rows, p.Sort, p.Pager)
+	if err != nil {
 		return nil, err
 	}
 	setShares(len(p.Groups), func(i int) (int64, *float64) { return p.Groups[i].Lag.Sum, &p.Groups[i].Share })
