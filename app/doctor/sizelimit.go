@@ -95,10 +95,10 @@ func previewLimit(store sizelimit.Store) []Finding {
 	}
 	size := func(bytes int64) string { return humanize.IBytes(uint64(max(bytes, 0))) }
 	var large []string
-	var spared int64
+	var protected int64
 	for _, t := range store.Topics {
-		if t.Spared() {
-			spared += t.Size()
+		if t.Protected() {
+			protected += t.Size()
 		} else if t.Size() > plan.Small {
 			large = append(large, fmt.Sprintf("%s (%s)", t.Name, size(t.Size())))
 		}
@@ -109,7 +109,7 @@ func previewLimit(store sizelimit.Store) []Finding {
 	}
 	return append(findings,
 		found(sizeLimitCheck, Note, fmt.Sprintf("a limit of %s would delete %s; the topics have %s, of which it spares %s",
-			size(store.Limit.On(store.Volume.Total)), effect, size(store.Size()), size(spared)), ""),
+			size(store.Limit.On(store.Volume.Total)), effect, size(store.Size()), size(protected)), ""),
 		found(sizeLimitCheck, Note, fmt.Sprintf("it takes the oldest records of the other topics above %s: %s", size(plan.Small), cmp.Or(strings.Join(large, ", "), "none so far")),
 			"set retention.ms=-1 on a topic that must keep all its records"))
 }

@@ -29,7 +29,7 @@ type Loss struct {
 	// To is the log end offset that the log is known to have reached. It may have been higher.
 	To int64
 	// Unreadable is true if the log has the records, but cannot read them. Its other records are
-	// served. Accepting the loss makes readers skip the offsets, which are never reused. To is then
+	// served. Accepting the loss makes consumers skip the offsets, which are never reused. To is then
 	// the offset after them, or UnknownEnd.
 	Unreadable bool
 	// Note is what else accepting the loss does, as a clause for the operator. It may be empty.

@@ -24,7 +24,7 @@ func ReadEach[T any](ctx context.Context, limit int, items []T, read func(contex
 		}
 		return
 	}
-	g := &fanout[T]{items: items, read: read, spare: min(limit, len(items)) - 1}
+	g := &fanout[T]{items: items, read: read, unstarted: min(limit, len(items)) - 1}
 	g.ctx = backend.WithWaiting(ctx, g.grow)
 	defer g.wait()
 	g.work()
@@ -37,10 +37,10 @@ type fanout[T any] struct {
 	read  func(context.Context, *T)
 	next  atomic.Int64 // index of the first item that nobody has taken
 
-	helpers  sync.WaitGroup
-	mu       sync.Mutex
-	spare    int // goroutines that may still be started
-	panicked error
+	helpers   sync.WaitGroup
+	mu        sync.Mutex
+	unstarted int // goroutines that may still be started
+	panicked  error
 }
 
 func (g *fanout[T]) work() {
@@ -53,8 +53,8 @@ func (g *fanout[T]) work() {
 func (g *fanout[T]) grow() {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	if g.spare > 0 && g.next.Load() < int64(len(g.items)) {
-		g.spare--
+	if g.unstarted > 0 && g.next.Load() < int64(len(g.items)) {
+		g.unstarted--
 		g.helpers.Go(g.help)
 	}
 }

@@ -140,7 +140,7 @@ func TestCompactKeepsTheLatest(t *testing.T) {
 }
 
 // A segment with no remaining records keeps its last batch, empty, so that
-// readers can advance past it.
+// consumers can advance past it.
 func TestCompactEmptySegment(t *testing.T) {
 	t.Parallel()
 	b, at, p := newCompactBox(t, withoutSync(), "segment.bytes", "1048576")

@@ -17,7 +17,7 @@ func TestSizeLimitIsDurable(t *testing.T) {
 
 func underSizeLimit(m *machine) { m.limited = true }
 
-// exposeToLimit changes a topic's configs so that the limit does not spare it, unless it is a mirror.
+// exposeToLimit changes a topic's configs so that the limit does not protect it, unless it is a mirror.
 func (l *durableLog) exposeToLimit(configs map[string]string) {
 	l.limited = !l.mirrored
 	configs["retention.ms"] = "86400000"

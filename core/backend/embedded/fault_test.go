@@ -27,7 +27,7 @@ import (
 // crashes and power failures at any file operation, during recovery too. The store
 // must always start again. What it acknowledged must be readable, in order and
 // once, as far as storage.sync and flush.messages promise. The size limit may take only
-// the oldest records of the topics that it does not spare.
+// the oldest records of the topics that it does not protect.
 //
 // The seed fixes the workload and the faults. Background work also counts as file
 // operations, so a failing seed may need several runs to fail again.

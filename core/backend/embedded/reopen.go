@@ -55,34 +55,37 @@ func (s *Store) failure() error {
 // supervise tests the volume, and reopens the store whenever it has failed and the disk works again.
 // It does not try if the data directory was removed or replaced, or if the metadata is damaged.
 //
-// It also reopens a healthy store, up to maxRereads times, if recovery has left a partition offline after an error
-// that may pass.
+// It also reopens a healthy store if recovery has left a partition offline after an error that may be temporary
+// (worthRereading). Such a reopening is a reread. After maxRereads of them, the partition stays offline until a
+// failure of the store causes a reopening, which allows as many again.
+//
+// The pause doubles with each reopening of either kind, until there is nothing left to retry.
 func (s *Store) supervise(ctx context.Context) {
 	retries := backoff.Policy{First: reopenInterval, Max: reopenIntervalMax}
-	failures := 0 // the reopenings since the store was last healthy, which set the interval
-	rereads := 0  // the reopenings in a row that only retried such partitions
-	for backoff.Sleep(ctx, retries.Delay(failures+1)) == nil {
+	reopenings := 0 // since there was last nothing to retry; they set the pause
+	rereads := 0    // since the last reopening after a failure
+	for backoff.Sleep(ctx, retries.Delay(reopenings+1)) == nil {
 		if !s.opts.Volatile {
 			s.dir.Health.Heartbeat()
 		}
 		err := s.failure()
 		rereadDue := s.worthRereading.Load() && rereads < maxRereads
 		if err == nil && !rereadDue {
-			failures = 0
+			reopenings = 0
 			continue
 		}
 		// Probe writes a test file to find out whether the disk works.
 		if volume.IsLost(err) || errors.Is(err, errMetaDamaged) || s.dir.Health.Watch(s.dir.Probe) != nil {
 			continue
 		}
-		if err == nil {
+		if err == nil { // the store is healthy, so this is a reread
 			rereads++
 		} else {
 			rereads = 0
 		}
-		failures++
+		reopenings++
 		if s.reopen(ctx) == nil && !s.worthRereading.Load() {
-			failures = 0
+			reopenings = 0
 		}
 	}
 }
@@ -98,6 +101,7 @@ func (s *Store) reopen(ctx context.Context) error {
 		s.maintainer.stop()
 		s.shared.Close()
 		_ = errors.Join(s.files.CloseAll(), s.meta.Close()) // the failure has been logged
+		// After a failed fsync, the page cache may show bytes that the disk lacks, so recovery must not rely on it.
 		if errors.Is(s.meta.Failure(), volume.ErrFsync) {
 			s.dir.Health.DistrustCache()
 		}

@@ -200,7 +200,7 @@ func TestSizeLimitKeepsTheNewestOfEveryPartition(t *testing.T) {
 	})
 }
 
-func TestSizeLimitSparesTopics(t *testing.T) {
+func TestSizeLimitProtectsTopics(t *testing.T) {
 	t.Parallel()
 	for name, configs := range map[string][]string{
 		"compacted":       {"cleanup.policy", "compact"},
@@ -342,7 +342,7 @@ func TestSizeLimitOnASlowVolume(t *testing.T) {
 			return nil
 		}))
 		withLimit(t, files, fmt.Sprint(2*limitBytes), func(t *testing.T, b limitBox) {
-			// The busy topic is spared, because an append that waited for a deletion's lock would stop the virtual time.
+			// The busy topic is protected, because an append that waited for a deletion's lock would stop the virtual time.
 			ps, busy := b.newTopics(48), newTopic(b.box, "busy", "retention.ms", "-1")
 			b.fill(4, ps...)
 			for range 80 { // 20 batches a second, each of which displaces one of another partition

@@ -10,7 +10,7 @@ import (
 	"github.com/iggykafka/gateway/core/backend"
 )
 
-// MaxStale is how long readers wait for a change to be loaded. Clients take a denial as final, so
+// MaxStale is how long requests wait for a change to be loaded. Clients take a denial as final, so
 // a reload that fails for a moment should only delay them.
 const MaxStale = 10 * time.Second
 

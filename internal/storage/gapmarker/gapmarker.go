@@ -1,10 +1,10 @@
-// Package gapmarker lets consumers pass a gap: a range of offsets without records, as compaction leaves them.
+// Package gapmarker lets consumers skip a gap: a range of offsets without records, as compaction leaves them.
 //
 // A batch without records covers such offsets, but is not enough for every client: librdkafka moves its position only
 // to the offset after a record, and KafkaJS fetches the batch again without end. So a Fetch response gets one of two
 // substitutes, which are never stored:
 //
-//   - A gap marker is a commit marker without a producer, at the last offset of the gap. All clients pass a transaction
+//   - A gap marker is a commit marker without a producer, at the last offset of the gap. All clients skip a transaction
 //     marker.
 //   - A placeholder is a batch that spans the gap, with one record that the consumer drops. It is for old versions of
 //     Fetch, whose clients may not hide markers.
@@ -47,7 +47,7 @@ func Leading(batches []byte) []byte {
 const MaxPlaceholderOffsets = math.MaxInt32
 
 // AppendPlaceholder appends one batch that covers the offsets from first to last, for a consumer that
-// asked for first and cannot get a marker. If the gap is too wide for a batch, the consumer passes
+// asked for first and cannot get a marker. If the gap is too wide for a batch, the consumer skips
 // its beginning, and then asks for the rest.
 //
 // The batch has one record, at the offset before first. Consumers drop it, as they do whenever a
@@ -70,7 +70,7 @@ func AppendPlaceholder(dst []byte, first, last int64) []byte {
 }
 
 // IsWidePlaceholder reports whether batches are one placeholder for a consumer at an offset, which
-// covers too many offsets to pass them one at a time, as Sarama does.
+// covers too many offsets to skip them one at a time, as Sarama does.
 func IsWidePlaceholder(batches []byte, offset int64) bool {
 	const wide = 1 << 30
 	b, rest, err := record.Parse(batches)

@@ -7,18 +7,18 @@
 //     position.
 //   - Records are obsolete if they have expired or are below the log start offset, and live otherwise.
 //   - Records are dirty if compaction has not looked at them yet.
-//   - A topic is spared if the limit may not delete its live records. See [Topic.Spared].
+//   - A topic is protected if the limit may not delete its live records. See [Topic.Protected].
 //   - A limit is trusted unless it looks mistyped, because the store is far larger.
 //   - The headroom is the free space that the store keeps on its volume, for the appends between two plans.
 //   - The target is the size that the store should have. It is the limit, or less if the volume would lack the headroom.
-//   - The share is what the limit leaves for the topics that are not spared. Their room is what they may really keep,
+//   - The share is what the limit leaves for the topics that are not protected. Their room is what they may really keep,
 //     which is less if the target is below the limit.
 //
 // # Rules
 //
 //  1. Space that costs no data is freed first: space that the file system has reserved, obsolete records, and values that
 //     compaction can remove. No other record is deleted to gain that same space.
-//  2. A spared topic keeps all its records, and no topic is shortened below [Plan.Small].
+//  2. A protected topic keeps all its records, and no topic is shortened below [Plan.Small].
 //  3. Among the rest, what was written first is deleted first. Timestamps do not count, because producers choose them.
 //  4. At most a sixteenth of the limit, or one batch, is deleted beyond what is needed. Each partition keeps its newest
 //     records, and all from its first open transaction on.

@@ -179,10 +179,10 @@ var rules = map[string]func(*testing.T, *world) bool{
 		return true
 	},
 	"small topics, those for ever, and the newest records stay": func(t *testing.T, w *world) bool {
-		spared := w.sum(func(l *modelLog) int64 { return when(l.keeps, l.size) })
+		protected := w.sum(func(l *modelLog) int64 { return when(l.keeps, l.size) })
 		small := int64(limit / 50 / len(w.Topics))
 		if w.roomy() {
-			small = max(small, min(limit/10, (limit-spared)/2/int64(len(w.Topics))))
+			small = max(small, min(limit/10, (limit-protected)/2/int64(len(w.Topics))))
 		}
 		for _, l := range w.logs {
 			if l.lost() > 0 {

@@ -12,7 +12,7 @@ import (
 type Segment struct {
 	// Next is the offset after its last record.
 	Next int64
-	// Size is the number of bytes that readers still get from it.
+	// Size is the number of bytes that consumers still get from it.
 	Size int64
 	// Created is when its first record was appended.
 	Created int64

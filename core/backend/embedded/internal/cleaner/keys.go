@@ -9,19 +9,20 @@ import (
 	"github.com/iggykafka/gateway/core/record"
 )
 
-// This file is the first phase of a compaction pass. It reads the dirty records, those that no
-// earlier pass has compacted, to find the latest offset of each record key. rewriter.go then
+// A pass is one compaction of one partition, and this file is its first phase. It reads the dirty records, those that
+// no earlier pass has compacted, and notes the latest offset of each record key in a table. rewriter.go then
 // removes the records that those supersede.
 //
-// The table of keys has a limited size. If it fills up, the pass reads the log, and sets one bit (a mark) for each
-// record that the table's keys supersede. It then continues with an empty table. So each further table costs one more
-// read of the log, but the log is written only once.
+// The table has a limited size, so one pass may need several in turn. When a table is full, the pass reads the log from
+// its start, and sets one bit (a mark) for each record that this table would remove. It then indexes the following
+// dirty records in an empty table. So each further table costs one more read of the log, but the log is written only
+// once: without the marked records, and without those that the last table removes.
 
 const (
 	// maxTables limits the tables of keys in one pass, and so the time for which the other partitions wait.
 	maxTables = 16
-	// marksPerKey is how many marks are allowed for each key of the table. At one bit each, they take a quarter of
-	// the table's memory.
+	// marksPerKey limits the marks to a quarter of the table's memory. A key takes 64 bytes, and a quarter of that is 128
+	// bits. So with a table of 2 million keys, marks can cover the first 256 million records of the log.
 	marksPerKey = compaction.BytesPerKey / 4 * 8
 )
 
@@ -43,13 +44,14 @@ func (m *marks) add(n int64) {
 
 func (m marks) has(n int64) bool { return n/64 < int64(len(m)) && m[n/64]&(1<<(n%64)) != 0 }
 
-// findSuperseded fills rw.pass and rw.superseded, for as many of the dirty records before end as it can.
+// findSuperseded indexes as many of the dirty records before end as it can. It leaves the last table in rw.table, and
+// the marks of the earlier ones in rw.superseded.
 func (rw *rewriter) findSuperseded(ctx context.Context, end int64) error {
 	from := rw.firstDirty
-	for table := 1; ; table++ {
-		rw.pass = compaction.NewPass(from, end, rw.keyLimit)
+	for tables := 1; ; tables++ {
+		rw.table = compaction.NewPass(from, end, rw.keyLimit)
 		err := rw.indexKeys(ctx, from)
-		if err != nil || rw.pass.End() == end || table == maxTables {
+		if err != nil || rw.table.End() == end || tables == maxTables {
 			return err
 		}
 		switch err := rw.markSuperseded(ctx); {
@@ -58,31 +60,31 @@ func (rw *rewriter) findSuperseded(ctx context.Context, end int64) error {
 		case err != nil:
 			return err
 		}
-		from = rw.pass.End()
+		from = rw.table.End()
 	}
 }
 
-// indexKeys adds the keys from an offset on to rw.pass, until it accepts no more.
+// indexKeys adds the keys from an offset on to rw.table, until it accepts no more.
 func (rw *rewriter) indexKeys(ctx context.Context, from int64) error {
 	return rw.eachRecord(ctx, from, func(r compaction.Record) error {
-		if !rw.pass.Index(r) {
+		if !rw.table.Index(r) {
 			return errTableEnded
 		}
 		return nil
 	})
 }
 
-// markSuperseded marks the records that rw.pass would remove.
+// markSuperseded marks the records that rw.table would remove.
 func (rw *rewriter) markSuperseded(ctx context.Context) error {
 	n := int64(-1)
 	return rw.eachRecord(ctx, 0, func(r compaction.Record) error {
 		n++
 		switch {
-		case r.Offset >= rw.pass.End():
+		case r.Offset >= rw.table.End():
 			return errTableEnded
-		case n/marksPerKey >= int64(rw.keyLimit):
+		case n/marksPerKey >= int64(rw.keyLimit): // n >= keyLimit*marksPerKey
 			return errTooManyMarks
-		case rw.pass.Judge(r) == compaction.Remove:
+		case rw.table.Judge(r) == compaction.Remove:
 			rw.superseded.add(n)
 		}
 		return nil

@@ -44,7 +44,7 @@ func (rw *rewriter) expireMarker(ctx context.Context, b record.Batch, endsSegmen
 	}
 	switch {
 	case hasHorizon && endsSegment:
-		// Replace the marker with an empty batch, so that readers can advance to the next segment.
+		// Replace the marker with an empty batch, so that consumers can advance to the next segment.
 		return segment.EmptyBatch(b.BaseOffset, b.LastOffset()+1, b.LeaderEpoch).Bytes, nil
 	case hasHorizon: // the horizon has passed, so drop the marker
 		return nil, nil

@@ -37,9 +37,10 @@ type rewriter struct {
 	memory   int64 // Compactor.Memory
 	keyLimit int   // Compactor.KeyLimit
 
-	now       int64            // ms since the epoch
-	producers map[int64]int64  // producer ID → base offset of its last batch
-	pass      *compaction.Pass // has each record key's latest offset, and decides which records stay
+	now       int64           // ms since the epoch
+	producers map[int64]int64 // producer ID → base offset of its last batch
+	// table is the pass's latest table of keys. It has each record key's latest offset, and decides which records stay.
+	table *compaction.Pass
 	// superseded are the records that earlier tables of keys have removed. judged counts the records
 	// that the rewrite has read, and so is the number of the next one.
 	superseded marks
@@ -80,12 +81,12 @@ func (c *Compactor) compact(ctx context.Context, plan compactionPlan) error {
 	if err := rw.findSuperseded(ctx, end); err != nil {
 		return err
 	}
-	if rw.pass.End() < end {
+	if rw.table.End() < end {
 		p.ID().Logger(c.Dir.Log).Info("partition's record keys exceed storage.compaction.memory; compacting in several passes",
-			zap.Int64("from", rw.firstDirty), zap.Int64("to", rw.pass.End()), zap.Int64("of", end))
+			zap.Int64("from", rw.firstDirty), zap.Int64("to", rw.table.End()), zap.Int64("of", end))
 	}
 	rw.findAborted = rw.stable.AbortFinder()
-	for rest := rw.segments; len(rest) > 0 && rest[0].Base < rw.pass.End(); {
+	for rest := rw.segments; len(rest) > 0 && rest[0].Base < rw.table.End(); {
 		group := rw.nextGroup(rest)
 		rest = rest[len(group):]
 		seg, err := rw.rewrite(ctx, group)
@@ -96,12 +97,12 @@ func (c *Compactor) compact(ctx context.Context, plan compactionPlan) error {
 		bytesAfter += seg.Size
 	}
 	p.ForgetAborted(&rw.markers)
-	if err := c.Replacer.saveCompactedBelow(p, rw.pass.End()); err != nil {
+	if err := c.Replacer.saveCompactedBelow(p, rw.table.End()); err != nil {
 		return err
 	}
-	p.Compaction.Below = rw.pass.End()
-	p.Compaction.Examined.Store(rw.pass.End())
-	p.ID().Logger(c.Dir.Log).Debug("compacted", zap.Int64("to", rw.pass.End()), zap.Int("keys", rw.pass.Keys()), zap.Int64("bytes_before", bytesBefore),
+	p.Compaction.Below = rw.table.End()
+	p.Compaction.Examined.Store(rw.table.End())
+	p.ID().Logger(c.Dir.Log).Debug("compacted", zap.Int64("to", rw.table.End()), zap.Int("keys", rw.table.Keys()), zap.Int64("bytes_before", bytesBefore),
 		zap.Int64("bytes_after", bytesAfter), zap.Duration("took", time.Since(began)))
 	return nil
 }
@@ -136,7 +137,7 @@ func (rw *rewriter) nextGroup(rest []segment.Segment) []segment.Segment {
 	size := rest[0].Size
 	for i, seg := range rest[1:] {
 		size += seg.Size
-		if size > most || seg.Base >= rw.pass.End() {
+		if size > most || seg.Base >= rw.table.End() {
 			return rest[:i+1]
 		}
 	}
@@ -247,11 +248,11 @@ func (rw *rewriter) write(ctx context.Context, group []segment.Segment, first *c
 
 // retain returns a batch with only its retained records, or nil. The result is valid until the next call.
 // It must see each batch once, in order. The last batch of a segment is
-// kept even if it becomes empty, so that readers can advance past it. So is the
+// kept even if it becomes empty, so that consumers can advance past it. So is the
 // last batch of each producer, as in Kafka.
 func (rw *rewriter) retain(ctx context.Context, b record.Batch, endsSegment bool) ([]byte, error) {
 	// A commit or abort marker is obsolete once no record of its transaction is left.
-	if obsolete := rw.markers.Observe(&b); obsolete && b.BaseOffset < rw.pass.End() {
+	if obsolete := rw.markers.Observe(&b); obsolete && b.BaseOffset < rw.table.End() {
 		return rw.expireMarker(ctx, b, endsSegment)
 	}
 	if b.Control() {
@@ -297,7 +298,7 @@ func (rw *rewriter) judge(number int64, r compaction.Record) compaction.Verdict 
 	if rw.superseded.has(number) || r.Offset < rw.start {
 		return compaction.Remove
 	}
-	return rw.pass.Judge(r)
+	return rw.table.Judge(r)
 }
 
 // put appends a batch to the new segment, unless it is nil.

@@ -19,7 +19,7 @@
 //
 // # Terms
 //
-// A batch is shown when the high watermark passes it, so that readers can see it. An append is admitted when it may
+// A batch is shown when the high watermark moves past it, so that readers see it. An append is admitted when it may
 // be written without overloading the volume. The shared log is the write-ahead log of package wal. A trim syncs the
 // segments that have entries there, and then drops those entries.
 package durability

@@ -38,9 +38,9 @@ func reportLosses(d *volume.Dir, meta *kv.DB, log *wal.Log) (lost bool) {
 	return lost
 }
 
-// keepAll puts the files of a log that has lost records in the quarantine. The operator may need them: a replay
+// quarantineFiles puts the files of a log that has lost records in the quarantine. The operator may need them: a replay
 // leaves no hole in a segment, so it also drops the intact records that follow lost ones.
-func keepAll(d *volume.Dir, log *wal.Log) {
+func quarantineFiles(d *volume.Dir, log *wal.Log) {
 	var errs error
 	for _, path := range log.Paths() {
 		_, err := d.KeepInQuarantine(path)

@@ -25,8 +25,9 @@ func (s *SharedLog) Replay(ctx context.Context) error {
 			return s.Dir.Unusable(err)
 		}
 	}
+	// The replay deletes the log's files. If the log has lost records, the operator may still need them.
 	if reportLosses(s.Dir, s.Meta, s.log) {
-		keepAll(s.Dir, s.log)
+		quarantineFiles(s.Dir, s.log)
 	}
 	var begun, full sync.Once
 	err = s.log.Trim(ctx, nil, func(b *wal.Backlog) bool {
@@ -41,14 +42,15 @@ func (s *SharedLog) Replay(ctx context.Context) error {
 				s.Dir.Log.Error("the disk has no room to replay the shared write-ahead log: " + volume.MakeRoom)
 			})
 		}
-		if p, deleted := s.Find(partitionOf(b.Segment)); err != nil && deleted == nil {
+		if p, findErr := s.Find(partitionOf(b.Segment)); err != nil && findErr == nil { // Find fails for a deleted partition
 			s.Syncer.FailRecovery(p, err)
 		}
 		return err == nil
 	})
 	if err != nil && ctx.Err() == nil {
 		// The old entries could not be dropped. A later replay would write them over new records, so fail the store,
-		// which then accepts no records.
+		// which then accepts no records. Even if an fsync has failed, no segment and no metadata is in doubt, so the
+		// error must not count as volume.ErrFsync.
 		s.Meta.Fail(fmt.Errorf("shared write-ahead log: %w", volume.WithoutSyncMark(err)))
 	}
 	return ctx.Err()

@@ -12,7 +12,7 @@
 // Separately, each partition keeps at most producerstate.Max producers in memory, and as many again that are only in
 // the metadata. Beyond that, it forgets those that have been idle longest.
 //
-// If the log start offset passes an open transaction, the transaction stays open, and the last stable offset equals
+// If the log start offset moves past an open transaction, the transaction stays open, and the last stable offset equals
 // the log start offset. An aborted transaction takes 32 bytes of memory until its marker is deleted or its records
 // are compacted.
 package producers

@@ -49,13 +49,13 @@ type Loader struct {
 	// sync. LoadAll then does not store the operating system's boot ID. The next start therefore
 	// assumes a reboot, and checks for lost writes again.
 	unrecovered bool
-	// worthRereading is set if a partition could not be read because of an error that may pass.
+	// worthRereading is set if a partition could not be read because of an error that may be temporary.
 	worthRereading bool
 	// withTornFiles are the partitions with torn files (torn.go), which LoadAll moves to the quarantine at its end.
 	withTornFiles []*storedPartition
 }
 
-// WorthRereading reports, after LoadAll, whether a partition is offline because of an error that may pass.
+// WorthRereading reports, after LoadAll, whether a partition is offline because of an error that may be temporary.
 func (l *Loader) WorthRereading() bool { return l.worthRereading }
 
 // LoadAll reads the topics and reconciles their partitions with the segment

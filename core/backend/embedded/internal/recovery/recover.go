@@ -15,10 +15,19 @@ import (
 	"github.com/iggykafka/gateway/core/backend/embedded/internal/segment"
 )
 
-// recovery reconciles one partition's metadata with its segment files. Its input is the storedPartition.
+// recovery reconciles one partition's metadata with its segment files. Its input is the storedPartition, of which this
+// file uses above all:
+//
+//   - state, the checkpoint. Its Active is the base offset of the segment that was getting appends, or -1.
+//   - start, the log start offset that DeleteRecords has set.
+//   - chosenBases, the base offsets of the files to load. A file is a substitute if the one that the metadata names is
+//     missing, and another version of that segment was chosen. The metadata then does not describe it.
 type recovery struct {
 	*Deps
 	*storedPartition
+
+	// How the previous process ended, and how this one stores. These do not change.
+
 	// visibleIsDurable is set with storage.sync, where readers see only synced records; see durability.Mode.
 	visibleIsDurable bool
 	// cleanShutdown is set if the previous process shut down cleanly.
@@ -28,10 +37,19 @@ type recovery struct {
 	// writesBack is set if the unsynced batches must be written again.
 	writesBack bool
 
-	expected      int64 // the log start offset according to the metadata
-	trustedBelow  int64 // sealed segments and index entries below this offset are trusted
-	activeTrusted bool  // the checkpoint of the active segment is trusted
-	changed       bool  // the files were rescanned or differ from the metadata
+	expected int64 // the log start offset according to the metadata
+
+	// What trustCheckpoint concludes. Metadata is trusted if recovery takes it without scanning the bytes that it describes.
+
+	// activeTrusted is set if the whole checkpoint is trusted, including the size of the active segment.
+	activeTrusted bool
+	// trustedBelow is the offset below which sealed segments and index entries are trusted. It starts no higher than the
+	// active segment's base. If only the synced beginning of that segment is trusted, loadSegment raises it to cover that.
+	trustedBelow int64
+
+	// changed is set by any step that rescans a file, or finds that the files differ from the metadata. finish then
+	// corrects the metadata, and restore has the partition sync.
+	changed bool
 
 	// The result, which the partition gets.
 	offsets   segment.Offsets
@@ -65,7 +83,8 @@ func (r *recovery) run() {
 	}
 }
 
-// trustCheckpoint decides how much of the checkpoint to trust: step 3 of the package's outline.
+// trustCheckpoint decides how much of the checkpoint to trust: step 3 of the package's outline. It trusts all of it if
+// no write that it describes can have been lost, and otherwise only what is below its durable offset.
 func (r *recovery) trustCheckpoint() {
 	st := r.state
 	r.offsets.Next, r.offsets.SyncedBelow = st.Next, st.Durable
@@ -154,6 +173,7 @@ func (r *recovery) buildSegments() error {
 		if err := r.loadSegment(&g, lengths[i], r.nextBase(i, lengths)); err != nil {
 			return err
 		}
+		// A file without records is of use only as the last one, and only if it can take appends.
 		if g.Size == 0 && (g.Sealed || overlaps || i+1 < len(r.chosenBases)) {
 			if err := r.discard(&g, lengths[i]); err != nil {
 				return err
@@ -162,6 +182,7 @@ func (r *recovery) buildSegments() error {
 		}
 		if prev != nil {
 			prev.Sealed = true
+			// A gap behind a segment that a clean shutdown has recorded is not new, so it is not reported.
 			if prev.Next < base && !(r.cleanShutdown && prev.InMetadata) {
 				r.reportGap(prev.Next, base)
 			}
@@ -228,7 +249,7 @@ func (r *recovery) loadSegment(g *segment.Segment, length, nextBase int64) error
 		r.changed = true
 		if e.Pos > 0 {
 			g.Resume(schema.Extent{Size: e.Pos, Next: e.Offset, MaxTime: e.MaxTime, Created: st.Created})
-			r.trustedBelow = e.Offset + 1
+			r.trustedBelow = e.Offset + 1 // so that finish keeps the index entries up to e
 		}
 	default:
 		r.changed = true
@@ -281,6 +302,7 @@ func (r *recovery) finish() error {
 	if len(r.segments) > 0 {
 		r.offsets.Start = r.segments[0].Base
 	}
+	// DeleteRecords may have moved the start into a segment. restore handles a start beyond the log's end.
 	r.offsets.Start = max(r.offsets.Start, min(r.start, r.offsets.Next))
 	r.judgeStart()
 	txnsChanged, err := r.recoverTransactions()

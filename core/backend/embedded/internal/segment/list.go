@@ -186,7 +186,7 @@ func (l *List) MarkSynced(from, to int64) {
 	}
 }
 
-// MoveStart advances the log start offset, which must not pass the high watermark. It must not even assign to the
+// MoveStart advances the log start offset, which must not exceed the high watermark. It must not even assign to the
 // field unless the offset advances: only in that case does the owner hold all the locks under which Start is called.
 func (l *List) MoveStart(offset int64) {
 	if offset > l.offsets.Start {
@@ -259,7 +259,7 @@ func (l *List) Locate(offset int64) (Position, error) {
 	return at, nil
 }
 
-// CachePosition remembers where a reader will continue, so that its next Locate is exact.
+// CachePosition remembers where a consumer will continue, so that its next Locate is exact.
 func (l *List) CachePosition(f *File, offset, pos int64) {
 	if l.cursors == nil {
 		l.cursors = new(cursors)

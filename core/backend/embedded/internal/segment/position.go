@@ -45,7 +45,7 @@ func (at *Position) WholeBatches(b []byte, next int64, checkCRC bool) (end, afte
 	return end, next, nil
 }
 
-// cursorCount is the number of sequential readers per partition that can be
+// cursorCount is the number of sequential consumers per partition that can be
 // served without an index lookup.
 const cursorCount = 8
 
@@ -57,7 +57,7 @@ type cursor struct {
 	pos    int64
 }
 
-// cursors are the latest positions at which readers will continue.
+// cursors are the latest positions at which consumers will continue.
 type cursors struct {
 	all    [cursorCount]cursor
 	oldest int

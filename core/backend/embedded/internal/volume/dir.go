@@ -45,7 +45,7 @@ type Dir struct {
 	Log  *zap.Logger
 	// MustExist forbids the creation of a store.
 	MustExist bool
-	// ReadOnly makes Acquire create nothing, and share the lock with other readers.
+	// ReadOnly makes Acquire create nothing, and share the lock with other read-only processes.
 	ReadOnly bool
 	// Restoring makes Acquire accept a directory with an unfinished restore.
 	Restoring bool

@@ -19,6 +19,7 @@ func (d *Dir) Acquire() error {
 	if !d.Restoring && d.FS.Exists(d.Join(archive.ManifestName)) && !d.FS.Exists(d.Join(MetaDir)) {
 		return fmt.Errorf("storage.dir %s %w", d.Name, archive.ErrUnpacked)
 	}
+	// With MustExist, a directory without any part of a store (Vacant) is probably a volume that is not mounted.
 	if err := d.MayCreate(); err != nil && d.Vacant() {
 		return err
 	}
@@ -110,7 +111,8 @@ func (d *Dir) takeLock() error {
 	}
 	var errno syscall.Errno
 	// EAGAIN and EACCES mean that another process has the lock. An error without an errno means
-	// that this process has it.
+	// that this process has it. But a PathError means that the lock file could not even be opened, so its EACCES
+	// is about permissions.
 	alreadyLocked := !errors.As(err, &errno) || oserr.Is(errno, syscall.EAGAIN) || errno == syscall.EACCES
 	if errors.As(err, new(*fs.PathError)) || !alreadyLocked {
 		return d.Unusable(err)
@@ -130,7 +132,8 @@ func (d *Dir) Release() (err error) {
 	return err
 }
 
-// Vacate removes what Acquire has created in a vacant directory, unless TopicsDir has files. Only Release may follow.
+// Vacate undoes Acquire in a directory that had no store before, so that a failed restore leaves nothing behind. It
+// removes TopicsDir and the lock file, unless TopicsDir has files. Only Release may follow.
 func (d *Dir) Vacate() {
 	byName := d.FS.Unwrap()
 	if d.held != nil {

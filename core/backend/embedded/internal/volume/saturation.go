@@ -9,7 +9,7 @@ import (
 )
 
 const (
-	// promptWait is more than an SSD or a network volume needs for a sync while it has capacity to spare.
+	// promptWait is more than an SSD or a network volume needs for a sync while it is not fully loaded.
 	promptWait = 10 * time.Millisecond
 	// On a slower volume, a wait is overdue only after promptSyncs times its fastest sync of a page, because the sync
 	// of a file that has grown takes several operations. maxPromptWait caps that, in case the volume was already busy

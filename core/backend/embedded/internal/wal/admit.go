@@ -16,8 +16,8 @@ import (
 // includes the large appends, which bypass the log but not the volume's queue.
 
 const (
-	// The window is about what the volume stores in windowTime. On a slow volume, it is what the volume stores in the
-	// time of windowSyncs idle syncs, if that is longer.
+	// The window is about what the volume stores in windowTime: 10 MB at 200 MB/s. On a slow volume, it is what the
+	// volume stores in the time of windowSyncs of its fastest syncs, if that is longer.
 	windowTime  = 50 * time.Millisecond
 	windowSyncs = 3
 	// minWindow keeps a typical network volume busy.
@@ -27,7 +27,7 @@ const (
 	slowWindow = 2 * maxGroup
 	// headroom is what light producers may add to a full window.
 	headroom = 2 << 20
-	// allowance is how many bytes of each smaller size may pass a waiting request.
+	// allowance is how many bytes of each smaller size may overtake a waiting request.
 	allowance = 8 << 20
 	// writeLapse is how long a permit counts towards the window before its bytes are written. After that, other
 	// appends may use its capacity, unless the volume has a backlog anyway.
@@ -38,15 +38,17 @@ const (
 
 // window sizes the window from the bytes that the volume has recently made durable.
 type window struct {
-	completed float64 // bytes, which decay exponentially
+	// completed is a sum of those bytes in which each decays exponentially, with the time constant span (see add). At a
+	// steady rate, it therefore equals rate * span.
+	completed float64
 	updated   time.Time
-	stretched int64 // the size that the latest sync of a page calls for
+	stretched int64 // a larger size for as long as syncs are slow
 }
 
-// add counts completed bytes.
+// add counts completed bytes. page has the volume's latency, which the store's heartbeat measures by syncing one page.
 //
 // If syncs become slow, fewer bytes complete. That shrinks the window, so that even fewer complete. To break this
-// cycle, the window is stretched to what the volume stores in twice the time of its latest sync of a page. But a sync
+// cycle, the window is stretched to what the volume stores in twice its latest latency. But a sync
 // may also be slow because of the window's own bytes, so the stretch ends at slowWindow.
 func (w *window) add(bytes int64, page volume.PageSyncs) {
 	now := time.Now()
@@ -87,6 +89,8 @@ func (l *Log) Admit(ctx context.Context, n int, size func(i int) int64) (_ Permi
 // AdmitNext is Admit for the appends of the same request that p does not cover. They keep its place in the queue.
 func (p Permit) AdmitNext(ctx context.Context, n int, size func(i int) int64) (_ Permit, count int, err error) {
 	l := p.log
+	// The gate admits a part whole, even if that exceeds the room in the round (throttle.go). So in a small log, a part
+	// already ends once it exceeds a sixteenth of the largest round.
 	var cost int64
 	for ; count < n && cost <= min(maxPart, l.throttle.maxRound/16); count++ {
 		cost += costOf(size(count))

@@ -38,7 +38,7 @@
 //
 // A group is begun only after the one before it is synced. So an invalid group is damage if the salt
 // occurs after it. The salt is random, so that neither a record's value nor the blocks of an earlier
-// file can pass for a group. A last group may have been interrupted by a crash, and is judged by its
+// file can look like a group. A last group may have been interrupted by a crash, and is judged by its
 // bytes (tail.go). A lost end and a lost file are noticed from outside (witness.go).
 //
 // Pebble's record.LogWriter can record its syncs too, and so tell damage from an interrupted write.

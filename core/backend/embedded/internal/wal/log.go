@@ -17,9 +17,9 @@ import (
 type Options struct {
 	// MaxBytes limits the files together. They hold two rounds: the one that is trimmed, and the next.
 	MaxBytes int64
-	// Spare returns the disk space that records may still take. While that is little, the rounds are shorter. It is
+	// Usable returns the disk space that records may still take. While that is little, the rounds are shorter. It is
 	// called for each entry, and must not block.
-	Spare func() int64
+	Usable func() int64
 	// WitnessDir is an existing directory for the witnesses (witness.go).
 	WitnessDir string
 	// Run runs the I/O of each commit, and returns its error. It lets the caller notice a failure or a
@@ -67,7 +67,7 @@ const maxGroup = 4 << 20
 
 // New returns a log that does nothing until Load.
 func New(fs *volume.FS, dir string, opts Options) *Log {
-	return &Log{fs: fs, dir: dir, opts: opts, throttle: newThrottle(opts.MaxBytes, opts.Spare), joined: make(chan struct{}, 1)}
+	return &Log{fs: fs, dir: dir, opts: opts, throttle: newThrottle(opts.MaxBytes, opts.Usable), joined: make(chan struct{}, 1)}
 }
 
 // Load reads the files of earlier processes, for the first Trim, and changes nothing. It returns the

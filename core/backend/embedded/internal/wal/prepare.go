@@ -61,7 +61,7 @@ func (l *Log) zerosToAdd(f *file) int64 {
 	case f.witnessed == f.synced:
 		// The last commit has renamed the witness (witness.go). The new name is stored only by a sync that goes
 		// through the journal, so make the file grow, by one byte if need be. With an outdated witness, the loss of
-		// all groups that have overwritten zeros could pass for a crash.
+		// all groups that have overwritten zeros could look like a crash.
 		return max(wanted-left, 1)
 	}
 	return 0

@@ -18,10 +18,10 @@ import (
 // them only at its end would store as much, but in bursts that are seconds apart.
 //
 // The entries are second copies of records, which must not make a small disk look full. So a round shrinks with the
-// spare space.
+// usable disk space.
 type throttle struct {
 	maxRound int64
-	spare    func() int64 // Options.Spare
+	usable   func() int64 // Options.Usable
 	due      chan struct{}
 	gate     *fair.Gate // has the appends from their admission until they are durable (admit.go)
 	// backlogged is set while the volume has a full commit to write. No permit lapses then.
@@ -44,9 +44,9 @@ type progress struct {
 }
 
 const (
-	// roundsInSpare is how many rounds fit into the spare space. Records take up to half of that space before it is
+	// roundsInUsable is how many rounds fit into the usable disk space. Records take up to half of that space before it is
 	// measured again, and the log's two rounds must fit into the other half.
-	roundsInSpare = 5
+	roundsInUsable = 5
 	// minRound lets appends go on when hardly any space is left, or none: the disk decides which of them to reject.
 	minRound = 1 << 20
 )
@@ -62,9 +62,9 @@ func costOf(dataSize int64) int64 { return max(entryHeaderSize+dataSize, minCost
 
 // newThrottle gives each of the two rounds up to 15/32 of the log. The remaining sixteenth is for entries that
 // skip admission.
-func newThrottle(maxBytes int64, spare func() int64) *throttle {
+func newThrottle(maxBytes int64, usable func() int64) *throttle {
 	round := maxBytes * 15 / 32
-	t := &throttle{maxRound: round, round: round, spare: spare, due: make(chan struct{}, 1)}
+	t := &throttle{maxRound: round, round: round, usable: usable, due: make(chan struct{}, 1)}
 	t.gate = fair.NewGate(min(minWindow, t.round), fair.Options{
 		Allowance: allowance, Headroom: min(headroom, t.round/32), Lapse: writeLapse, Extend: t.backlogged.Load,
 	})
@@ -105,7 +105,7 @@ func (t *throttle) lags() bool {
 // update recomputes the size of a round and how many bytes may be admitted. It asks for a trim if one is due, and wakes
 // a worker of the running one if that lags; mu is held.
 func (t *throttle) update() {
-	t.round = min(t.maxRound, max(t.spare()/roundsInSpare, minRound))
+	t.round = min(t.maxRound, max(t.usable()/roundsInUsable, minRound))
 	if t.arrived >= t.dueAt() {
 		select {
 		case t.due <- struct{}{}:

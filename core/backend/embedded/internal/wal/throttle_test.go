@@ -41,16 +41,16 @@ func TestAppendsAreAdmittedAsTheTrimAdvances(t *testing.T) {
 	require.Len(t, th.due, 1)
 }
 
-func TestRoundFollowsTheSpareSpace(t *testing.T) {
-	var spare int64
-	th := newThrottle(1<<30, func() int64 { return spare })
-	for _, c := range []struct{ spare, round int64 }{
+func TestRoundFollowsTheUsableSpace(t *testing.T) {
+	var usable int64
+	th := newThrottle(1<<30, func() int64 { return usable })
+	for _, c := range []struct{ usable, round int64 }{
 		{100 << 20, 20 << 20},
 		{0, minRound},
 		{-volume.MetadataReserve, minRound},
 		{1 << 40, 480 << 20},
 	} {
-		spare = c.spare
+		usable = c.usable
 		th.beginTrim(0, 0, false)
 		require.Equal(t, c.round, th.room(), c)
 	}
@@ -58,13 +58,13 @@ func TestRoundFollowsTheSpareSpace(t *testing.T) {
 
 // Large appends take space, but add no entry that would ask for the trim.
 func TestRoundThatShrinksBelowItsEntriesIsTrimmed(t *testing.T) {
-	spare := int64(1 << 30)
-	th := newThrottle(1<<30, func() int64 { return spare })
+	usable := int64(1 << 30)
+	th := newThrottle(1<<30, func() int64 { return usable })
 	th.add(10 << 20)
 	th.committed(10 << 20)
 	require.Empty(t, th.due)
 
-	spare = 20 << 20
+	usable = 20 << 20
 	th.stored(maxPart, volume.PageSyncs{})
 	require.Nil(t, th.gate.TryEnter(maxPart))
 	require.Len(t, th.due, 1)

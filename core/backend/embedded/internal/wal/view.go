@@ -10,7 +10,7 @@ import (
 	"github.com/iggykafka/gateway/core/backend/embedded/internal/volume"
 )
 
-// View returns the file system as a replay of the loaded files would leave it, for a reader that must
+// View returns the file system as a replay of the loaded files would leave it, for a caller that must
 // change nothing. Only List, Stat, Open and ReadAt show the difference. path names a segment's file, and
 // usable returns the length that Restore would get for a file of a size.
 func (l *Log) View(path func(Segment) string, usable func(b *Backlog, size int64) (int64, error)) *volume.FS {

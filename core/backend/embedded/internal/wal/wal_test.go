@@ -78,7 +78,7 @@ func TestGroupIsFoundAfterLongDamage(t *testing.T) {
 func largeDisk() int64 { return math.MaxInt64 }
 
 func newLog(files *volume.FS, maxBytes int64) *Log {
-	return New(files, "/wal", Options{MaxBytes: maxBytes, Spare: largeDisk, WitnessDir: "/", Run: func(commit func() error) error { return commit() }})
+	return New(files, "/wal", Options{MaxBytes: maxBytes, Usable: largeDisk, WitnessDir: "/", Run: func(commit func() error) error { return commit() }})
 }
 
 func TestEntryThatChangesAfterTheScanIsNotRestored(t *testing.T) {

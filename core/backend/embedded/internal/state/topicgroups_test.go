@@ -30,7 +30,7 @@ func (f readersFixture) commit(group string, topics ...byte) {
 	for i, topic := range topics {
 		p := backend.Partition{Topic: uuid.UUID{topic}, Index: int32(i)}
 		require.NoError(f, f.meta.Set(schema.OffsetKey(group, p), []byte{1}, kv.Buffered))
-		f.readers.Committed(group, []backend.Commit{{Partition: p}})
+		f.byTopic.Committed(group, []backend.Commit{{Partition: p}})
 	}
 }
 

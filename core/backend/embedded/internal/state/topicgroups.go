@@ -9,8 +9,12 @@ import (
 	"github.com/iggykafka/gateway/core/backend/embedded/internal/schema"
 )
 
-// eachReader calls fn for each topic of each group with offsets, including commits that are not synced yet.
-func eachReader(meta *kv.DB, fn func(topic uuid.UUID, group string)) error {
+// Committed offsets are stored by group, but deleting a topic needs the groups that have offsets for it. This file finds
+// them with Offsets.byTopic, an index in memory. Its first use builds it from one scan of all offsets, and later
+// commits add to it.
+
+// eachTopicOfGroups calls fn for each topic of each group with offsets, including commits that are not synced yet.
+func eachTopicOfGroups(meta *kv.DB, fn func(topic uuid.UUID, group string)) error {
 	var seen []byte // the prefix of the last group's keys for the last topic
 	return meta.Scan(schema.PlainKey(schema.KeyOffset), func(key, _ []byte) error {
 		if seen != nil && bytes.HasPrefix(key, seen) {
@@ -30,9 +34,9 @@ func topicOffsetsPrefix(group string, topic uuid.UUID) []byte {
 	return append(schema.GroupOffsetsPrefix(group), topic[:]...)
 }
 
-// GroupsOfTopic follows storage.TopicGroups.
+// GroupsOfTopic returns all groups that have committed offsets for a topic, and perhaps some that no longer do.
 func (o *Offsets) GroupsOfTopic(topic uuid.UUID) ([]string, error) {
-	return o.readers.Of(topic, func(found func(uuid.UUID, string)) error { return eachReader(o.meta, found) })
+	return o.byTopic.Of(topic, func(found func(uuid.UUID, string)) error { return eachTopicOfGroups(o.meta, found) })
 }
 
 // IndexTopics builds the index that DeleteTopic needs, while commits go on. Call it first, so that commits are
@@ -51,6 +55,6 @@ func (o *Offsets) DeleteTopic(b *kv.Batch, topic uuid.UUID) error {
 	for _, group := range groups {
 		b.ClearPrefix(topicOffsetsPrefix(group, topic))
 	}
-	b.OnCommit(func() { o.readers.Forget(topic) })
+	b.OnCommit(func() { o.byTopic.Forget(topic) })
 	return nil
 }
