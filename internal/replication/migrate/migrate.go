@@ -83,8 +83,12 @@ type RunOptions struct {
 }
 
 func (o RunOptions) run() act.Options {
+	purpose := assess.CopyOnce
+	if o.Follow {
+		purpose = assess.Follow
+	}
 	return act.Options{
-		Following: o.Follow, Rate: o.Rate, CompareRate: o.CompareRate, Interval: o.Interval,
+		Purpose: purpose, Rate: o.Rate, CompareRate: o.CompareRate, Interval: o.Interval,
 		Progress: o.Progress, OnFinding: o.Found, OnResolved: o.Resolved,
 	}
 }

@@ -126,7 +126,7 @@ func (f *follower) attempt(ctx context.Context) error {
 	f.phase.Store(&phase{state: replicastatus.Following, sourceID: id})
 	f.log.Debug("starting to copy", zap.String("source", f.Source), zap.String("cluster", id))
 	_, err = act.Copy(ctx, p, act.Options{
-		Following: true, Rate: f.Rate, CompareRate: f.CompareRate, Progress: &f.progress,
+		Purpose: assess.Follow, Rate: f.Rate, CompareRate: f.CompareRate, Progress: &f.progress,
 		OnFinding: f.logFinding, OnResolved: func(message string) { f.log.Info(message) },
 	})
 	return err

@@ -29,7 +29,7 @@ func (p *preparer) beginCopies(ctx context.Context, snapshot *observe.Snapshot) 
 		delete(p.justCreated, topic.Name)
 		for _, partition := range topic.Partitions {
 			if partition.Stored() == nil && existsOnBothSides(partition) {
-				entries = append(entries, p.beginEntries(snapshot, partition)...)
+				entries = append(entries, p.beginEntries(partition)...)
 			}
 		}
 	}
@@ -76,10 +76,10 @@ func existsOnBothSides(partition *observe.Partition) bool {
 }
 
 // beginEntries returns the entries that add a partition to the state, with the source offset to copy next.
-func (p *preparer) beginEntries(snapshot *observe.Snapshot, partition *observe.Partition) []state.Entry {
+func (p *preparer) beginEntries(partition *observe.Partition) []state.Entry {
 	source, target := partition.SourceBounds.Value, partition.TargetBounds.Value
 	begin := &state.Begin{Partition: partition.Name, UnixMs: time.Now().UnixMilli()}
-	if !snapshot.SameOffsets {
+	if !p.env.kind.is(withMirrors) {
 		// A translated copy expects an empty target, which ends where it starts. If the target has records after all, the
 		// run finds them beyond that end, and reports them as another producer's.
 		begin.SourcePosition, begin.TargetEnd, begin.ProducerID = source.Start, target.Start, p.producerID

@@ -17,59 +17,80 @@ import (
 // promote command takes over, and neither is an error. The summary is nil if the run could not start.
 func Copy(ctx context.Context, sides *pair.Pair, options Options) (*Summary, error) {
 	r := New(sides, options)
-	source, target, endedByCommand, err := r.awaitSides(ctx)
+	if _, err := sides.ReadTarget(ctx); err != nil { // this also loads the state
+		return nil, err
+	}
+	if r.Purpose == assess.Follow {
+		return r.follow(ctx)
+	}
+	return r.copyOnce(ctx)
+}
+
+func (r *Run) copyOnce(ctx context.Context) (*Summary, error) {
+	source, target, err := r.pair.Open(ctx)
 	if err != nil {
 		return nil, err
 	}
-	if endedByCommand {
+	if err := r.takeOver(ctx, source, target, r.pair.ScopeOfOptions(), r.pair.Options.Selection); err != nil {
+		return nil, err
+	}
+	return r.Result(r.CatchUp(ctx))
+}
+
+// follow waits for the source, takes over, and copies until something ends the run.
+//
+// If finish or promote has ended it, that must not be an error. A service manager would restart the run, and the new run
+// would then take over from that command.
+func (r *Run) follow(ctx context.Context) (*Summary, error) {
+	source, target, err := r.awaitSides(ctx)
+	if errors.Is(err, errEndedByCommand) {
 		r.reportEndByCommand()
 		return r.summary(), nil
 	}
-	if err := r.takeOver(ctx, source, target, sides.ScopeOfOptions(), sides.Options.Selection); err != nil {
+	if err != nil {
 		return nil, err
 	}
-	if r.env.isMirroring() { // only mirrors can be promoted while the run waits for the source
+	if err := r.takeOver(ctx, source, target, r.pair.ScopeOfOptions(), r.pair.Options.Selection); err != nil {
+		return nil, err
+	}
+	if r.kind.is(mirroring) { // only mirrors can be promoted while the run waits for the source
 		err = r.catchUpUntilSuperseded(ctx)
 	} else {
 		err = r.CatchUp(ctx)
 	}
-	if r.Following {
-		return r.resultOfFollowing(ctx, err)
-	}
-	return r.Result(err)
+	return r.resultOfFollowing(ctx, err)
 }
 
-// awaitSides reads the metadata of both sides, and the state. A following run waits until the source responds. It
-// stops waiting, and returns endedByCommand, if finish or promote takes over the mirrors meanwhile, or if the source
-// does not respond and every mirror has been promoted already.
-func (r *Run) awaitSides(ctx context.Context) (source, target cluster.Metadata, endedByCommand bool, err error) {
-	if _, err = r.pair.ReadTarget(ctx); err != nil { // this also loads the state
-		return source, target, false, err
-	}
-	if !r.Following {
-		source, target, err = r.pair.Open(ctx)
-		return source, target, false, err
-	}
+// errEndedByCommand says that finish or promote has ended a following run before it could take over.
+var errEndedByCommand = errors.New("finish or promote was started")
+
+// awaitSides waits until the source responds, and reads the metadata of both sides, and the state. It gives up with
+// errEndedByCommand if finish or promote takes over the mirrors meanwhile, or if the source does not respond and every
+// mirror has been promoted already.
+func (r *Run) awaitSides(ctx context.Context) (source, target cluster.Metadata, err error) {
 	generationBefore := r.pair.State().Generation() // the number of claims so far
-	var targetErr error
+	var giveUpErr error                             // ends the wait, and is kept from Retry, which judges only the source
 	err = r.pair.Source.Retry(ctx, func() (sourceErr error) {
 		source, sourceErr = r.probeSource(ctx)
-		target, targetErr = r.pair.ReadTarget(ctx)
+		target, giveUpErr = r.pair.ReadTarget(ctx)
+		if giveUpErr != nil {
+			return nil
+		}
 		stored := r.pair.State()
-		nothingLeft := targetErr == nil && sourceErr != nil && r.pair.AllPromoted(target)
 		hasNewClaim := stored.Generation() > generationBefore
 		mirrorsTakenOver := hasNewClaim && stored.Claim.SameOffsets && stored.Claim.ByFinishOrPromote
-		endedByCommand = nothingLeft || mirrorsTakenOver
-		if endedByCommand || targetErr != nil {
-			return nil // stop retrying
+		nothingLeft := sourceErr != nil && r.pair.AllPromoted(target)
+		if mirrorsTakenOver || nothingLeft {
+			giveUpErr = errEndedByCommand
+			return nil
 		}
 		return sourceErr
 	})
-	err = cmp.Or(err, targetErr)
-	if err == nil && !endedByCommand {
-		err = r.pair.ReadStateAndCheckSides(ctx, source, target)
+	err = cmp.Or(err, giveUpErr)
+	if err != nil {
+		return source, target, err
 	}
-	return source, target, endedByCommand, err
+	return source, target, r.pair.ReadStateAndCheckSides(ctx, source, target)
 }
 
 // probeSource makes one attempt to read the source's metadata. ReadSource would retry for ever if the source went down
@@ -116,18 +137,17 @@ func (r *Run) catchUpUntilSuperseded(ctx context.Context) error {
 	return r.pair.StateLog.Refresh(ctx) // it finds the later claim, and returns state.ErrSuperseded
 }
 
-// resultOfFollowing returns the result of a following run that has ended with err. If finish or promote has taken over,
-// the run must not fail. A service manager would restart it, and the new run would then take over from that command.
+// resultOfFollowing returns the result of a following run whose copying has ended with err.
 func (r *Run) resultOfFollowing(ctx context.Context, err error) (*Summary, error) {
-	if ctx.Err() != nil {
-		return r.Result(nil)
-	}
 	endedByCommand := errors.Is(err, state.ErrSuperseded) && r.pair.State().Claim.ByFinishOrPromote
-	if !endedByCommand {
+	switch {
+	case ctx.Err() != nil: // the caller has stopped it
+		return r.Result(nil)
+	case !endedByCommand:
 		return r.Result(err)
 	}
 	r.reportEndByCommand()
-	if r.pair.SameOffsets() { // a mirroring run succeeds even if its findings include errors, for which Result would fail
+	if r.kind.is(mirroring) { // it succeeds even if its findings include errors, for which Result would fail
 		return r.summary(), nil
 	}
 	return r.Result(nil)

@@ -47,11 +47,10 @@ func (s *jobSet) jobFor(snapshot *observe.Snapshot, p *observe.Partition) *copie
 //
 // The operator can name such topics by patterns. For any other, the job decides by the first record.
 func (s *jobSet) contentOf(topic *observe.Topic) partition.Content {
-	isMirroring := s.env.Following && topic.SameOffsets()
 	patterns := s.env.pair.Options.CheckpointTopics
 	matchesTopic := func(pattern string) bool { return pair.Match(pattern, topic.Name) }
 	switch {
-	case !isMirroring:
+	case !s.env.kind.is(mirroring):
 		return partition.OrdinaryRecords
 	case topic.Name == assess.SchemasTopic: // a schema registry's topic must be ahead of the records that need its schemas
 		return partition.OrdinaryRecords
@@ -99,12 +98,12 @@ func (r *Run) addJobStatusTo(snapshot *observe.Snapshot) {
 	for _, job := range r.jobs {
 		p := snapshot.Partition(job.Name())
 		copyUpTo := job.ReadableAim() // the aim, or an earlier offset if a transaction is open there
-		if r.Following {
+		if r.kind.is(following) {
 			copyUpTo = p.SourceBounds.Value.LastStable
 		}
 		p.StopCause = job.StopCause(now, snapshot.BeganAt)
 		// An open transaction matters only if the run needs the records after it. A following run always does.
-		p.WaitsForTransaction = job.WaitsForTransaction(snapshot.BeganAt) && (r.Following || job.ShortOfAim())
+		p.WaitsForTransaction = job.WaitsForTransaction(snapshot.BeganAt) && (r.kind.is(following) || job.ShortOfAim())
 		_, p.HasCheckpoints = job.CheckpointLimit()
 		if job.StopErr() == nil {
 			remainingCount += max(0, copyUpTo-job.Stored.SourcePosition)

@@ -19,10 +19,8 @@ import (
 
 // Options apply to a run.
 type Options struct {
-	// Following keeps the run going until its context ends.
-	Following bool
-	// Finishing is true if the finish command has started the run, to copy the last records.
-	Finishing bool
+	// Purpose says whether the run copies once, follows the source until its context ends, or belongs to finish.
+	Purpose assess.Purpose
 	// RemovesCommits makes the run delete the commits that the source has deleted. A replica always does.
 	RemovesCommits bool
 	// Rate limits the bytes that are copied per second. With translated offsets, it counts them before compression.
@@ -56,6 +54,7 @@ const (
 // environment holds the options and dependencies that all parts of a run share. Its fields never change.
 type environment struct {
 	Options
+	kind        kind
 	pair        *pair.Pair         // the clients of both sides, and the state
 	scope       pair.Scope         // the topics and groups that the operator has selected
 	observer    *observe.Observer  // reads both sides
@@ -64,14 +63,11 @@ type environment struct {
 	findings    *assess.Findings
 }
 
-// isMirroring reports whether the run follows the source, and keeps the offsets.
-func (e *environment) isMirroring() bool { return e.Following && e.pair.SameOffsets() }
-
 // hasFailedOver reports whether a topic has been promoted, and no mirror is left to follow. If the source comes
 // back after that, its access is out of date, and must not be copied. There are two exceptions, in which the copying
 // goes on: this run was started by the finish command, or the promotion was a drill, which NothingToFollow checks.
 func (e *environment) hasFailedOver(snapshot *observe.Snapshot) bool {
-	if !snapshot.SameOffsets || e.Finishing {
+	if !e.kind.is(mirrorOnce | mirroring) {
 		return false
 	}
 	copies := slices.Collect(maps.Values(snapshot.State.Topics))

@@ -35,7 +35,7 @@ func (r recorder) wantedProblems(snapshot *observe.Snapshot, verdict *assess.Ver
 	}
 	// The finish command sets some quotas only in its last step, in which storeQuotaProblem replaces this problem. If
 	// the command is killed before that, the problem stays, and tells the operator that those quotas are missing.
-	if r.env.Finishing && !r.env.pair.Options.SkipQuotas {
+	if r.env.kind.is(finishing) && !r.env.pair.Options.SkipQuotas {
 		const message = "finish has not set them; run it again"
 		wanted[assess.QuotaSubject] = state.Problem{Subject: assess.QuotaSubject, Message: message, Retrying: true}
 	}

@@ -83,5 +83,5 @@ func (m mirrorKeeper) allGroupsHaveRead(snapshot *observe.Snapshot, name cluster
 		}
 		hasReader = true
 	}
-	return hasReader || m.env.pair.Options.InGateway()
+	return hasReader || m.env.kind.is(replica)
 }

@@ -1,139 +1,174 @@
 package act
 
 import (
-	"cmp"
 	"context"
-	"math"
 	"slices"
 	"time"
 
 	"github.com/iggykafka/gateway/internal/replication/engine/act/internal/copier"
-	"github.com/iggykafka/gateway/internal/replication/engine/assess"
-	"github.com/iggykafka/gateway/internal/replication/engine/cluster"
 	"github.com/iggykafka/gateway/internal/replication/engine/observe"
 	"github.com/iggykafka/gateway/internal/util/backoff"
 )
+
+// reviewSteps lists the steps of a review in order, each with the kinds of run that take it. A step adds what it learns
+// to the snapshot, on which the verdict is made afterwards.
+var reviewSteps = []struct {
+	kinds kind
+	do    func(*review, context.Context) error
+}{
+	{anyKind, (*review).scheduleSettings},
+	{anyKind, (*review).takeSnapshot},
+
+	// Records. Compaction makes the sides differ, so the comparisons need to know which offsets may be compacted.
+	{anyKind, (*review).noteCompaction},
+	{anyKind, (*review).compareKeys},
+	{mirroring, (*review).auditRecords},
+	{anyKind, (*review).addJobStatus},
+
+	// Commits. A group may switch to the target as soon as its commits are there, and could rewind if it found a lower
+	// leader epoch. So the epochs are raised first. Trimming comes last, because it keeps the records that the target's
+	// commits still need.
+	{withMirrors, (*review).noteDeletedTopics},
+	{withMirrors, (*review).raiseLeaderEpochs},
+	{anyKind, (*review).copyCommits},
+	{withMirrors, (*review).trimMirrors},
+
+	// Progress.
+	{finishing, (*review).measureCopies},
+	{anyKind, (*review).checkProgress},
+
+	// Settings. What is copied depends on whether the run has caught up. A replica gets its access from syncSettings.
+	{anyKind &^ replica, (*review).addAccess},
+	{withMirrors, (*review).syncSettings},
+
+	{ending, (*review).pauseIfIdle},
+}
+
+// review is what the steps of one review hand on to later steps.
+type review struct {
+	run *Run
+
+	settingsDue bool              // from scheduleSettings: it is time to compare all settings again
+	snapshot    *observe.Snapshot // from takeSnapshot
+
+	justCaughtUp bool // from checkProgress: the run has caught up in this review
+	idle         bool // from checkProgress: the run must go on, but its workers have nothing to fetch
+
+	comparedAllSettings bool // from syncSettings: it has compared the users, and topic configs that this review has read
+}
 
 // Review takes a snapshot, copies everything but records, and publishes the verdict. If earlier is not nil, the verdict
 // also names the clients that have used the source since that snapshot, which the finish command needs to know.
 func (r *Run) Review(ctx context.Context, earlier *observe.Snapshot) error {
 	r.copyTimeThisReview = 0
-	settingsDue := r.scheduleSettings()
-	var snapshot *observe.Snapshot
-	err := r.Findings.RefreshErrors(func() (err error) { // drops the earlier errors that these steps do not report again
-		snapshot, err = r.runReviewSteps(ctx, settingsDue)
-		return err
-	})
-	if err != nil {
+	v := &review{run: r}
+	// RefreshErrors drops the errors of earlier reviews that the steps do not report again.
+	if err := r.Findings.RefreshErrors(func() error { return v.takeSteps(ctx) }); err != nil {
 		return err
 	}
-	r.publish(snapshot, r.verdictOn(snapshot, earlier))
-	if err := r.recorder.storeVerdict(ctx, snapshot, r.Verdict, r.comparedAllSettings(snapshot)); err != nil {
+	r.publish(v.snapshot, r.verdictOn(v.snapshot, earlier))
+	if err := r.recorder.storeVerdict(ctx, v.snapshot, r.Verdict, v.comparedAllSettings); err != nil {
 		return err
 	}
 	// A run that stores nothing for a while counts as dead, and a replica would take over from it.
 	return r.pair.StateLog.KeepAlive(ctx)
 }
 
-// scheduleSettings reports whether this review must compare all settings. With mirrors, that is due periodically, and
-// in every review of the finish command. It also tells the observer how old the topic configs that it reuses may be.
-func (r *Run) scheduleSettings() (due bool) {
-	due = r.pair.SameOffsets() && (r.Finishing || time.Since(r.settingsAsOf) >= r.settingsInterval())
+func (v *review) takeSteps(ctx context.Context) error {
+	for _, step := range reviewSteps {
+		if !v.run.kind.is(step.kinds) {
+			continue
+		}
+		if err := step.do(v, ctx); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// scheduleSettings decides whether this review compares all settings, which only runs with mirrors do periodically. It
+// also tells the observer how old the topic configs that it reuses may be.
+func (v *review) scheduleSettings(context.Context) error {
+	r := v.run
+	switch {
+	case r.kind.is(mirrorFinish):
+		v.settingsDue = true
+	case r.kind.is(withMirrors):
+		v.settingsDue = time.Since(r.settingsAsOf) >= r.settingsInterval()
+	}
 	r.Observer.ConfigsMaxAge = r.settingsInterval()
-	if due || r.Finishing {
+	if v.settingsDue || r.kind.is(finishing) {
 		r.Observer.ConfigsMaxAge = 0
 	}
-	return due
-}
-
-// runReviewSteps takes a snapshot, and copies everything but records.
-func (r *Run) runReviewSteps(ctx context.Context, settingsDue bool) (snapshot *observe.Snapshot, err error) {
-	snapshot, r.jobs, err = r.preparer.prepare(ctx)
-	if err != nil {
-		return nil, err
-	}
-	r.tailGuard.Watch(snapshot, r.jobs)
-	if err := r.reviewRecords(ctx, snapshot); err != nil {
-		return nil, err
-	}
-	r.addJobStatusTo(snapshot)
-	if err := r.reviewCommitsAndMirrors(ctx, snapshot, settingsDue); err != nil {
-		return nil, err
-	}
-	return snapshot, r.reviewProgressAndSettings(ctx, snapshot, settingsDue)
-}
-
-// reviewRecords starts the background comparisons of both sides' keys and records that are due, and stores the results
-// of those that have ended. Compaction makes the sides differ, so it first stores which offsets may be compacted.
-func (r *Run) reviewRecords(ctx context.Context, snapshot *observe.Snapshot) error {
-	if err := r.storeCompaction(ctx, snapshot); err != nil {
-		return err
-	}
-	if err := r.keyComparer.Review(ctx, r.jobs); err != nil {
-		return err
-	}
-	if r.env.isMirroring() {
-		results := r.auditor.Review(ctx, snapshot, r.jobs)
-		if err := r.pair.StateLog.Append(ctx, results...); err != nil {
-			return err
-		}
-	}
 	return nil
 }
 
-// reportEqualKeys follows up on the warning that a partition's keys have yet to be compared.
-func (r *Run) reportEqualKeys(partition cluster.Partition) {
-	if r.OnResolved != nil {
-		r.OnResolved(partition.String() + ": the keys of both sides have been compared, and are equal")
-	}
-}
-
-// reviewCommitsAndMirrors copies the commits, and deletes the mirrors' records that the source has deleted. It raises
-// the mirrors' leader epochs first, because a group may switch to the target as soon as its commits are there, and
-// could rewind if it found a lower epoch.
-func (r *Run) reviewCommitsAndMirrors(ctx context.Context, snapshot *observe.Snapshot, settingsDue bool) error {
-	if snapshot.SameOffsets {
-		if err := r.recorder.storeDeletedTopics(ctx, snapshot); err != nil {
-			return err
-		}
-	}
-	r.mirrors.raiseLeaderEpochs(ctx, snapshot)
-	if err := r.commits.Sync(ctx, snapshot, r.jobs); err != nil {
+// takeSnapshot reads both sides, creates the topics and partitions that the target lacks, and renews the run's jobs.
+func (v *review) takeSnapshot(ctx context.Context) (err error) {
+	v.snapshot, v.run.jobs, err = v.run.preparer.prepare(ctx)
+	if err != nil {
 		return err
 	}
-	if snapshot.SameOffsets {
-		checkDeletedGroups := settingsDue // that takes requests, so it is done as rarely as comparing the settings
-		if err := r.mirrors.trim(ctx, snapshot, r.jobs, checkDeletedGroups); err != nil {
-			return err
-		}
-	}
-	if r.Finishing { // the verdict needs the copies' sizes, to tell whether the source's retention would delete records
-		return r.Observer.AddUsage(ctx, snapshot)
-	}
+	v.run.tailGuard.Watch(v.snapshot, v.run.jobs)
 	return nil
 }
 
-// reviewProgressAndSettings decides whether the run has caught up. It then copies the settings, and compares all of
-// them again if that is due or the run has just caught up.
-func (r *Run) reviewProgressAndSettings(ctx context.Context, snapshot *observe.Snapshot, settingsDue bool) error {
-	waiting, err := r.isWaiting(snapshot)
+func (v *review) noteCompaction(ctx context.Context) error {
+	return v.run.storeCompaction(ctx, v.snapshot)
+}
+
+// compareKeys starts the background comparisons of keys that are due, and stores the results of those that have ended.
+func (v *review) compareKeys(ctx context.Context) error {
+	return v.run.keyComparer.Review(ctx, v.run.jobs)
+}
+
+// auditRecords does the same for the background comparison of the mirrors' records with the source's.
+func (v *review) auditRecords(ctx context.Context) error {
+	results := v.run.auditor.Review(ctx, v.snapshot, v.run.jobs)
+	return v.run.pair.StateLog.Append(ctx, results...)
+}
+
+func (v *review) addJobStatus(context.Context) error {
+	v.run.addJobStatusTo(v.snapshot)
+	return nil
+}
+
+func (v *review) noteDeletedTopics(ctx context.Context) error {
+	return v.run.recorder.storeDeletedTopics(ctx, v.snapshot)
+}
+
+func (v *review) raiseLeaderEpochs(ctx context.Context) error {
+	v.run.mirrors.raiseLeaderEpochs(ctx, v.snapshot)
+	return nil
+}
+
+func (v *review) copyCommits(ctx context.Context) error {
+	return v.run.commits.Sync(ctx, v.snapshot, v.run.jobs)
+}
+
+// trimMirrors deletes the mirrors' records that the source has deleted.
+func (v *review) trimMirrors(ctx context.Context) error {
+	checkDeletedGroups := v.settingsDue // that takes requests, so it is done as rarely as comparing the settings
+	return v.run.mirrors.trim(ctx, v.snapshot, v.run.jobs, checkDeletedGroups)
+}
+
+// measureCopies adds the copies' sizes, from which the verdict tells whether the source's retention would delete records
+// once a topic is finished.
+func (v *review) measureCopies(ctx context.Context) error {
+	return v.run.Observer.AddUsage(ctx, v.snapshot)
+}
+
+// checkProgress decides whether the run has caught up.
+func (v *review) checkProgress(context.Context) error {
+	waiting, err := v.isWaiting()
 	if err != nil {
 		return err
 	}
-	copying := slices.ContainsFunc(r.jobs, func(job *copier.Job) bool { return !job.StoppedOrCaughtUp() })
-	justCaughtUp := !r.caughtUp && !copying && !waiting
-	if justCaughtUp {
-		r.caughtUp = true
-	}
-	err = r.copySettings(ctx, snapshot, settingsDue || justCaughtUp)
-	// Review drops each error that is not reported again. Settings are not compared in every review, so this repeats
-	// the errors from the last time that they were.
-	r.Findings.Put(r.settings.failures...)
-	if err != nil {
-		return err
-	}
-	if waiting && !copying && !r.Following { // the workers would return at once, and the run would spin
-		return backoff.Sleep(ctx, copier.IdlePause)
+	copying := slices.ContainsFunc(v.run.jobs, func(job *copier.Job) bool { return !job.StoppedOrCaughtUp() })
+	v.idle = waiting && !copying
+	v.justCaughtUp = !v.run.caughtUp && !copying && !waiting
+	if v.justCaughtUp {
+		v.run.caughtUp = true
 	}
 	return nil
 }
@@ -141,79 +176,54 @@ func (r *Run) reviewProgressAndSettings(ctx context.Context, snapshot *observe.S
 // isWaiting reports whether the run must go on even if its workers have nothing to fetch. It waits for a new
 // partition that a broker does not show yet, and fails if that takes too long. Until it has caught up, it also waits
 // for unknown facts, and for jobs that have work left.
-func (r *Run) isWaiting(snapshot *observe.Snapshot) (bool, error) {
-	awaitsNewPartition, err := r.preparer.awaitsNewPartition(snapshot)
+func (v *review) isWaiting() (bool, error) {
+	r := v.run
+	awaitsNewPartition, err := r.preparer.awaitsNewPartition(v.snapshot)
 	if awaitsNewPartition || r.caughtUp {
 		return awaitsNewPartition, err
 	}
-	awaitsUnknownFact := r.verdictOn(snapshot, nil).AwaitsRetry()
+	awaitsUnknownFact := r.verdictOn(v.snapshot, nil).AwaitsRetry()
 	hasWorkLeft := func(job *copier.Job) bool {
 		// Records behind a transaction that stays open are not worth waiting for.
-		if job.ShortOfAim() && !job.WaitsForTransaction(snapshot.BeganAt) {
+		if job.ShortOfAim() && !job.WaitsForTransaction(v.snapshot.BeganAt) {
 			return true
 		}
 		// If the job may have missed a tombstone, the run must compare the keys of both sides before it ends.
-		return !r.Following && job.KeyComparisonDue(r.Following)
+		return r.kind.is(ending) && job.KeyComparisonDue(false)
 	}
 	return awaitsUnknownFact || slices.ContainsFunc(r.jobs, hasWorkLeft), nil
 }
 
-// copySettings copies access, and the settings of mirrors. Unless compareAll is true, it only does what earlier calls
-// have missed, such as the configs of a new topic.
-func (r *Run) copySettings(ctx context.Context, snapshot *observe.Snapshot, compareAll bool) error {
-	if compareAll {
-		r.access.markOutdated() // so that copy reads the ACLs and quotas again
+// rereadsSettings reports whether this review compares the settings that earlier reviews have copied already. Otherwise
+// it only does what those have missed, such as the configs of a new topic.
+func (v *review) rereadsSettings() bool { return v.settingsDue || v.justCaughtUp }
+
+// addAccess adds the ACLs and quotas that the target lacks.
+func (v *review) addAccess(ctx context.Context) error {
+	if v.rereadsSettings() {
+		v.run.access.markOutdated()
 	}
-	if err := r.access.copy(ctx, snapshot, r.caughtUp); err != nil {
-		return err
-	}
-	if snapshot.SameOffsets && (compareAll || r.settings.hasUncomparedMirror(snapshot)) {
-		r.settingsAsOf = snapshot.ConfigsAsOf()
-		return r.syncSettings(ctx, snapshot)
-	}
-	return nil
+	return v.run.access.copy(ctx, v.snapshot, v.run.caughtUp)
 }
 
-// syncSettings makes the target's settings equal to the source's as far as it may, and stores what remains different.
-func (r *Run) syncSettings(ctx context.Context, snapshot *observe.Snapshot) error {
-	settings, err := r.settings.sync(ctx, snapshot)
-	if err != nil {
-		return err
+// syncSettings makes the settings of a target with mirrors equal to the source's, if they are to be compared now.
+func (v *review) syncSettings(ctx context.Context) (err error) {
+	r := v.run
+	if v.rereadsSettings() || r.settings.hasUncomparedMirror(v.snapshot) {
+		r.settingsAsOf = v.snapshot.ConfigsAsOf()
+		err = r.syncAndStoreSettings(ctx, v.snapshot)
+		reusedOlderConfigs := r.settingsAsOf.Before(v.snapshot.BeganAt)
+		v.comparedAllSettings = r.settings.usersCompared && !reusedOlderConfigs
 	}
-	return r.recorder.storeSourceSummary(ctx, snapshot, settings)
+	// Review drops each error that is not reported again, so a review without a comparison repeats those of the last one.
+	r.Findings.Put(r.settings.failures...)
+	return err
 }
 
-// verdictOn returns the verdict on a snapshot, together with what only this run knows.
-func (r *Run) verdictOn(snapshot, earlier *observe.Snapshot) *assess.Verdict {
-	// A fact may be unknown for this long before that is an error. A Timeout of zero is no limit.
-	unknownTimeout := cmp.Or(r.pair.Options.Timeout, math.MaxInt64)
-	if r.Following {
-		unknownTimeout = assess.MaxLag
+// pauseIfIdle keeps an ending run from spinning, because its workers return at once if they have nothing to fetch.
+func (v *review) pauseIfIdle(ctx context.Context) error {
+	if !v.idle {
+		return nil
 	}
-	run := &assess.Run{
-		Following: r.Following, Finishing: r.Finishing, RemovesCommits: r.RemovesCommits,
-		Findings: r.Findings.Sorted(), Differences: r.settings.differences, SettingsComparedAt: r.settingsAsOf,
-		UnknownTimeout: unknownTimeout, CommitMark: r.commits.PendingMark(), QuietRule: r.QuietRule,
-	}
-	return assess.Assess(assess.Input{
-		Snapshot: snapshot, EarlierSnapshot: earlier, PreviousVerdict: r.Verdict, Options: r.pair.Options, Run: run,
-	})
-}
-
-// publish reports the verdict's new findings, and makes it the run's latest.
-func (r *Run) publish(snapshot *observe.Snapshot, verdict *assess.Verdict) {
-	for _, finding := range verdict.NewFindings(r.Verdict) {
-		if r.OnFinding != nil {
-			r.OnFinding(finding)
-		}
-	}
-	r.Snapshot, r.Verdict = snapshot, verdict
-	r.Progress.Verdict.Store(verdict)
-}
-
-// comparedAllSettings reports whether this review has compared both the users and freshly read topic configs.
-func (r *Run) comparedAllSettings(snapshot *observe.Snapshot) bool {
-	// settingsAsOf is earlier if this review has not compared settings, or has reused the configs of an older snapshot.
-	comparedFreshConfigs := r.settingsAsOf.Equal(snapshot.BeganAt)
-	return comparedFreshConfigs && r.settings.usersCompared
+	return backoff.Sleep(ctx, copier.IdlePause)
 }

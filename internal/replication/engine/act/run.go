@@ -37,7 +37,8 @@ type Run struct {
 	beganAt         time.Time
 	generationAtNew int64 // the number of claims that the state had when New was called
 
-	// Start builds these parts.
+	// Start sets the kind, and builds these parts.
+	kind        kind
 	env         *environment     // the options and dependencies that the parts share
 	preparer    *preparer        // creates topics on the target, and a job for each partition
 	workers     *copier.Pool     // copy records
@@ -92,10 +93,10 @@ func (r *Run) CatchUp(ctx context.Context) error {
 		if err := r.Review(ctx, nil); err != nil {
 			return err
 		}
-		if r.caughtUp && !r.Following {
+		if r.caughtUp && r.kind.is(ending) {
 			return nil
 		}
-		if r.env.isMirroring() { // nobody restarts such a run after an error, so it retries its stopped jobs itself
+		if r.kind.is(mirroring) { // nobody restarts such a run after an error, so it retries its stopped jobs itself
 			for _, job := range r.jobs {
 				job.Handle(partition.Resumed{})
 			}

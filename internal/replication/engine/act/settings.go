@@ -31,6 +31,15 @@ type settingsSync struct {
 	usersCompared   bool
 }
 
+// syncAndStoreSettings makes the target's settings equal to the source's as far as it may, and stores what remains different.
+func (r *Run) syncAndStoreSettings(ctx context.Context, snapshot *observe.Snapshot) error {
+	settings, err := r.settings.sync(ctx, snapshot)
+	if err != nil {
+		return err
+	}
+	return r.recorder.storeSourceSummary(ctx, snapshot, settings)
+}
+
 // sync compares and changes the settings in passes, because one change may have to wait for another. For example,
 // permissions are taken away before others are granted. It stops after a pass that changes nothing, and returns the
 // settings that this pass has read.
@@ -38,7 +47,7 @@ func (s *settingsSync) sync(ctx context.Context, snapshot *observe.Snapshot) (se
 	// Only a mirroring run syncs more than topics and their configs. It stops that at a failover: when topics have been promoted
 	// and no mirror is left to follow. Clients then use the target, so the source's access is out of date.
 	failedOver := s.env.hasFailedOver(snapshot)
-	syncAll := s.env.isMirroring() && !failedOver
+	syncAll := s.env.kind.is(mirroring) && !failedOver
 	changed := true
 	for pass := 0; changed; pass++ {
 		settings, err = s.read(ctx, snapshot, syncAll)
@@ -54,7 +63,7 @@ func (s *settingsSync) sync(ctx context.Context, snapshot *observe.Snapshot) (se
 	for _, topic := range settings.Topics.Value.Pairs {
 		s.configsCompared[topic.Either().Name] = topic.Source != nil && topic.Source.ConfigsKnown
 	}
-	if !s.env.pair.Options.InGateway() {
+	if !s.env.kind.is(replica) {
 		return settings, nil
 	}
 	// If the source has deleted a topic, the mirror stays, so a replica applies its retention.

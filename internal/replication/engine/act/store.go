@@ -29,7 +29,7 @@ func (r recorder) storeVerdict(
 	entries = append(entries, r.recencyEntries(snapshot, verdict)...)
 	// This note lists the topics and other things that the operator has excluded from the copy. The finish command must
 	// not replace that list with what its own options exclude.
-	if snapshot.SameOffsets && !r.env.Finishing {
+	if r.env.kind.is(mirrorOnce | mirroring) {
 		exclusions := strings.Join(verdict.Exclusions, "\n")
 		entries = append(entries, snapshot.State.EntriesToSetNote(state.NoTopic, state.ExclusionsNote, exclusions)...)
 	}
@@ -37,7 +37,7 @@ func (r recorder) storeVerdict(
 	// so the run then stops changing access and moving commits back. It reports the lost tail, and each change that it
 	// holds back, as an error. If a complete review finds no error, neither is left, and the note can be cleared.
 	completeAndClean := comparedAllSettings && snapshot.AllGroupsKnown() && !assess.HasErrors(verdict.Findings)
-	if r.env.Following && completeAndClean {
+	if r.env.kind.is(mirroring) && completeAndClean {
 		entries = append(entries, snapshot.State.EntriesToSetNote(state.NoTopic, state.LostTailNote, "")...)
 	}
 	return r.env.pair.StateLog.Append(ctx, entries...)
@@ -103,7 +103,7 @@ func (r recorder) storeSourceSummary(ctx context.Context, snapshot *observe.Snap
 		return err
 	}
 	updated := snapshot.State.SourceSummary
-	if r.env.pair.Options.InGateway() { // a replica sets all quotas itself
+	if r.env.kind.is(replica) { // a replica sets all quotas itself
 		updated.MissingQuotas = nil
 	} else if settings.Quotas.Known() {
 		updated.MissingQuotas = state.QuotasOf(settings.Quotas.Value.MissingOnTarget)

@@ -86,7 +86,7 @@ func (r *Run) countTopics(summary *Summary) {
 // committed an offset which the copy has not reached.
 func (r *Run) countGroups(summary *Summary) {
 	severity := assess.Warning
-	if r.Finishing { // no later run will copy the missing commit
+	if r.kind.is(finishing) { // no later run will copy the missing commit
 		severity = assess.Error
 	}
 	for _, group := range r.Snapshot.Groups {

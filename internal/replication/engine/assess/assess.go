@@ -60,10 +60,19 @@ type Input struct {
 	Run *Run
 }
 
+// Purpose says why a run was started.
+type Purpose int
+
+// The purposes.
+const (
+	CopyOnce Purpose = iota // it copies what the source holds at its start, and ends
+	Follow                  // it keeps copying new records until it is stopped
+	Finish                  // it copies the last records for the finish command, which then finishes the topics
+)
+
 // Run is what a run knows beside its observations.
 type Run struct {
-	// Following is true if the run keeps copying new records. Finishing is true if it is going to finish the topics.
-	Following, Finishing bool
+	Purpose Purpose
 	// RemovesCommits is true if the run deletes from the target the commits that the source has deleted.
 	RemovesCommits bool
 	// Findings are about the run's own actions.

@@ -175,7 +175,7 @@ func (a *assessor) checkSkipped(group *observe.Group, verdict *Group) {
 	}
 	if group.ActiveOnTarget() {
 		skip(ActiveOnTargetMessage)
-	} else if a.run.Following && (a.hasUnreachableCommit(group, verdict.Detail) || group.Share.WhyIncomplete() != "") {
+	} else if a.run.Purpose == Follow && (a.hasUnreachableCommit(group, verdict.Detail) || group.Share.WhyIncomplete() != "") {
 		skip(group.WhyNotCommittable())
 	}
 }

@@ -112,7 +112,7 @@ func (a *assessor) addStopCause(partition *observe.Partition, verdict *Topic) {
 	switch {
 	case afterCompleteCopy && partition.Topic.Finished():
 		return // its producers are meant to write there
-	case afterCompleteCopy && a.run.Finishing:
+	case afterCompleteCopy && a.run.Purpose == Finish:
 		verdict.addFor(partition.Name, Notice, Warning, "%v, after the last copied record", partition.StopCause.Value)
 	default:
 		verdict.addFor(partition.Name, Stopped, Error, stoppedPrefix+"%v", partition.StopCause.Value)
@@ -184,7 +184,7 @@ func (a *assessor) checkMirrorStart(partition *observe.Partition, verdict *Topic
 func (a *assessor) checkRecordsLeft(partition *observe.Partition, verdict *Topic) {
 	name, source := partition.Name, partition.SourceBounds.Value
 	runAwaitsIdleProducers := a.run.QuietRule != nil // it finishes a topic once that has had no records for a while
-	runCopiesRestLater := a.run.Following || runAwaitsIdleProducers
+	runCopiesRestLater := a.run.Purpose == Follow || runAwaitsIdleProducers
 	switch {
 	case partition.WaitsForTransaction && runCopiesRestLater:
 		verdict.addFor(name, TransactionOpen, Warning, "%s", OpenTransactionMessage(source))

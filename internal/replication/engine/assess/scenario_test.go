@@ -245,9 +245,9 @@ func (w *world) assess(d *datadriven.TestData) string {
 	}
 	switch d.Cmd {
 	case "follow":
-		in.PreviousVerdict, in.Run = w.previous, &assess.Run{Following: true, UnknownTimeout: assess.MaxLag, CommitMark: w.gate}
+		in.PreviousVerdict, in.Run = w.previous, &assess.Run{Purpose: assess.Follow, UnknownTimeout: assess.MaxLag, CommitMark: w.gate}
 	case "finish":
-		in.PreviousVerdict, in.EarlierSnapshot, in.Run = w.previous, w.earlier, &assess.Run{Finishing: true, UnknownTimeout: assess.MaxLag, QuietRule: w.wait(d)}
+		in.PreviousVerdict, in.EarlierSnapshot, in.Run = w.previous, w.earlier, &assess.Run{Purpose: assess.Finish, UnknownTimeout: assess.MaxLag, QuietRule: w.wait(d)}
 	case "promote":
 		in.TargetOnly = true
 	}
