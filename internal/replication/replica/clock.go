@@ -11,7 +11,7 @@ import (
 )
 
 // This file erases stored times that come from a clock that was ahead, because they would look true once the clock has
-// passed them. A run overwrites them in its next review, but makes none while the source is unreachable.
+// reached them. A run overwrites them in its next review, but makes none while the source is unreachable.
 
 // isDueForErasure reports whether a time is between five minutes and a day ahead of the wall clock.
 //

@@ -55,7 +55,7 @@ func (c *connector) dial(_ context.Context, _, to string) (net.Conn, error) {
 	return c.local.Dial(func(ctx context.Context, request []byte) ([]byte, error) { return c.send(ctx, to, request) }), nil
 }
 
-// send passes a request to the gateway that advertises an address.
+// send hands a request to the gateway that advertises an address.
 func (c *connector) send(ctx context.Context, to string, request []byte) ([]byte, error) {
 	if c.router.Roles == nil || to == address(selfHost, selfPort) {
 		return c.handle(ctx, request)

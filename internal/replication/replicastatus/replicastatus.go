@@ -118,7 +118,7 @@ func DescribeComparison(at time.Time) string {
 	return "all records were last compared with the source's as of " + at.UTC().Format(time.RFC3339)
 }
 
-// Redact removes the sensitive messages, for a reader who is not authenticated.
+// Redact removes the sensitive messages, for a client that is not authenticated.
 func (s *Status) Redact() {
 	for i, p := range s.Problems {
 		if p.Sensitive {

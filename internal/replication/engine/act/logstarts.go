@@ -13,7 +13,7 @@ import (
 // mirror's log start offset with an import request that carries no records. Three kinds of records are kept:
 //   - those that the source may have lost by accident, because the mirror then has the only copy;
 //   - those that a group would read after a failover, because its latest commit has not been copied yet;
-//   - those that a reader, which is a group that is already active on the target, has yet to read.
+//   - those that a group which is already active on the target has yet to read.
 
 // raiseLogStarts raises the log start offset of each mirror as far towards its source's as it may.
 func (m mirrorKeeper) raiseLogStarts(ctx context.Context, snapshot *observe.Snapshot, jobs []*copier.Job) error {
@@ -29,15 +29,15 @@ func (m mirrorKeeper) raiseLogStarts(ctx context.Context, snapshot *observe.Snap
 	if len(due) == 0 {
 		return nil
 	}
-	slowestReaders, allKnown, err := m.slowestReaders(ctx, snapshot)
+	slowestGroups, allKnown, err := m.slowestActiveGroups(ctx, snapshot)
 	if !allKnown { // an unknown group may need any record
 		return err
 	}
 	imports := make([]cluster.Import, len(due))
 	for i, job := range due {
 		start := wantedLogStart(snapshot, job, outdatedCommits)
-		if slowest, hasReader := slowestReaders[job.Name()]; hasReader {
-			start = m.limitToReader(start, job, slowest)
+		if slowest, isRead := slowestGroups[job.Name()]; isRead {
+			start = m.limitToGroup(start, job, slowest)
 		}
 		imports[i] = cluster.Import{
 			Ref: job.Target, MirrorSource: job.MirrorSource, ExpectedEnd: job.Stored.TargetEnd, NewLogStart: start,
@@ -87,52 +87,52 @@ func wantedLogStart(snapshot *observe.Snapshot, job *copier.Job, outdatedCommits
 	return min(start, max(commit, job.Stored.FirstPossibleOffset())) // there is nothing to keep before the first record
 }
 
-// reader is a group that is active on the target, with its commit in one partition.
-type reader struct {
-	group  string
+// activeGroup is a group that is active on the target, with its commit in one partition.
+type activeGroup struct {
+	name   string
 	commit int64
 }
 
-// slowestReaders returns the reader with the lowest commit in each partition, even if its group is not being copied.
+// slowestActiveGroups returns the active group with the lowest commit in each partition, even if its group is not being copied.
 // allKnown is false if the listing or any group could not be read.
-func (m mirrorKeeper) slowestReaders(
+func (m mirrorKeeper) slowestActiveGroups(
 	ctx context.Context, snapshot *observe.Snapshot,
-) (slowest map[cluster.Partition]reader, allKnown bool, err error) {
+) (slowest map[cluster.Partition]activeGroup, allKnown bool, err error) {
 	groups, listing, err := m.env.observer.TargetGroups(ctx, snapshot)
 	if readErr := listing.Value.OffsetsTopicErr; readErr != nil {
 		m.env.findings.Add(assess.Warning, assess.GroupsSubject,
 			"%s cannot be read on the target, so groups without members may be missed there: %v",
 			observe.OffsetsTopic, readErr)
 	}
-	slowest = map[cluster.Partition]reader{}
+	slowest = map[cluster.Partition]activeGroup{}
 	allKnown = listing.Known()
 	for _, group := range groups {
 		allKnown = allKnown && group.Known()
 		if !group.Known() && !cluster.IsTemporary(group.Err) {
 			message := "no mirror deletes records, because " + group.Err.Error()
 			finding := assess.Finding{Severity: assess.Error, Subject: group.Subject(), Message: message}
-			m.env.findings.PutLabeled("reader", finding) // replaces the group's earlier finding with this label
+			m.env.findings.PutLabeled("unknown on target", finding) // replaces the group's earlier finding with this label
 		}
 		if !group.ActiveOnTarget() {
 			continue
 		}
 		for _, offset := range group.Offsets {
 			if other, exists := slowest[offset.Partition]; !exists || offset.Target.At < other.commit {
-				slowest[offset.Partition] = reader{group.Name, offset.Target.At}
+				slowest[offset.Partition] = activeGroup{group.Name, offset.Target.At}
 			}
 		}
 	}
 	return slowest, allKnown, err
 }
 
-// limitToReader lowers a new log start offset to the first record that a reader has yet to read, and warns if it does.
-// If the mirror's records begin at 100, a reader whose commit is 30 goes on at 100.
-func (m mirrorKeeper) limitToReader(start int64, job *copier.Job, slowest reader) int64 {
+// limitToGroup lowers a new log start offset to the first record that a group has yet to read, and warns if it does.
+// If the mirror's records begin at 100, a group whose commit is 30 goes on at 100.
+func (m mirrorKeeper) limitToGroup(start int64, job *copier.Job, slowest activeGroup) int64 {
 	firstUnread := max(slowest.commit, job.Stored.FirstPossibleOffset())
 	if firstUnread >= start {
 		return start
 	}
-	m.env.findings.Add(assess.Warning, observe.GroupSubjectPrefix+slowest.group,
+	m.env.findings.Add(assess.Warning, observe.GroupSubjectPrefix+slowest.name,
 		"it is active on the target, which keeps the records of %s that it has yet to read", job.Target.Topic)
 	return firstUnread
 }

@@ -72,7 +72,7 @@ func (m mirrorKeeper) totalPurgedCount(snapshot *observe.Snapshot, topic *observ
 // allGroupsHaveRead reports whether every group that reads a partition has committed at least end on the source. If no
 // group reads it, a replica returns true. The migrate command returns false, so that it reports a loss.
 func (m mirrorKeeper) allGroupsHaveRead(snapshot *observe.Snapshot, name cluster.Partition, end int64) bool {
-	hasReader := false
+	hasGroup := false
 	for _, group := range snapshot.Groups {
 		i := slices.IndexFunc(group.Offsets, func(o observe.Offset) bool { return o.Partition == name })
 		if i < 0 {
@@ -81,7 +81,7 @@ func (m mirrorKeeper) allGroupsHaveRead(snapshot *observe.Snapshot, name cluster
 		if group.Offsets[i].Source.At < end {
 			return false
 		}
-		hasReader = true
+		hasGroup = true
 	}
-	return hasReader || m.env.kind.is(replica)
+	return hasGroup || m.env.kind.is(replica)
 }

@@ -93,7 +93,7 @@ func (r recorder) commitStatusEntries(topic *observe.Topic, asOf time.Time, swit
 
 // isAheadOfClock reports whether a stored time lies in the future, and so comes from a clock that was ahead. A stored
 // time normally only advances. But a wrong one must be overwritten, even if the right time is unknown, because it would
-// look true once the clock has passed it.
+// look true once the clock has reached it.
 func isAheadOfClock(storedMs int64) bool { return storedMs > time.Now().UnixMilli() }
 
 // storeSourceSummary stores what the promote command needs to know of the source: the quotas that the target lacks, and

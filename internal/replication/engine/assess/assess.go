@@ -98,7 +98,7 @@ type assessor struct {
 	topicVerdicts, previousTopics map[string]*Topic
 	generalProblems               []Problem // those that belong to no single topic or group
 
-	readersOf      map[string][]*observe.Group // by topic, the groups that have offsets for it
+	groupsByTopic  map[string][]*observe.Group // by topic, the groups that have offsets for it
 	unknownGroups  []*observe.Group            // those whose offsets cannot be read
 	activeOnSource map[string]bool             // by group
 	// commitsToRemove are those that a replica has yet to remove: one example for each affected topic or group, by subject.

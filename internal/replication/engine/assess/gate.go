@@ -52,8 +52,8 @@ func isBehindMark(snapshot *observe.Snapshot, mark *observe.Mark, name cluster.P
 	}
 	sameTopic := topic.Source.Value.ID == mark.TopicIDs[topic.Name] // false if it was recreated since the mark
 	reached := sameTopic && copied.SourcePosition >= mark.Ends[name]
-	checkPassed := partition.StopCause.Absent()
-	return !reached || !checkPassed
+	checkSucceeded := partition.StopCause.Absent()
+	return !reached || !checkSucceeded
 }
 
 // MarkIsOutdated reports whether the run should give up the mark and take a new one, because the copies might never reach

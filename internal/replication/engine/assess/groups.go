@@ -44,7 +44,7 @@ func (v *Group) markUnsafe(state, detail string) {
 
 // indexGroups finds out which groups read each topic, which are unknown, and which are active on the source.
 func (a *assessor) indexGroups() {
-	a.readersOf, a.activeOnSource = map[string][]*observe.Group{}, map[string]bool{}
+	a.groupsByTopic, a.activeOnSource = map[string][]*observe.Group{}, map[string]bool{}
 	earlier := map[string]*observe.Group{}
 	if a.EarlierSnapshot != nil {
 		for _, group := range a.EarlierSnapshot.Groups {
@@ -61,10 +61,10 @@ func (a *assessor) indexGroups() {
 		a.activeOnSource[group.Name] = group.HasSourceMembers || committedSince(earlier[group.Name], group)
 		for _, offset := range group.Offsets {
 			topic := offset.Partition.Topic
-			readers := a.readersOf[topic]
-			alreadyAdded := len(readers) > 0 && readers[len(readers)-1] == group
+			groups := a.groupsByTopic[topic]
+			alreadyAdded := len(groups) > 0 && groups[len(groups)-1] == group
 			if !alreadyAdded {
-				a.readersOf[topic] = append(readers, group)
+				a.groupsByTopic[topic] = append(groups, group)
 			}
 		}
 	}

@@ -41,7 +41,7 @@ var jobRisks = []jobRisk{{
 
 // checkJobs adds a problem for each risk to the jobs that a stopped share group has in a topic.
 func (a *assessor) checkJobs(topic *observe.Topic, verdict *Topic) {
-	for _, group := range a.readersOf[topic.Name] {
+	for _, group := range a.groupsByTopic[topic.Name] {
 		if group.Share == nil || group.ActiveOnTarget() || a.activeOnSource[group.Name] {
 			continue
 		}

@@ -33,7 +33,7 @@ func (m *topicMark) reachedBy(stored *state.Topic) bool {
 //
 // The copy of a busy topic never has the very latest records. So a verdict remembers the source's log end offsets as a
 // mark, in verdict.nextMark. Say that the source ends at 100 at 12:00:00. A later verdict finds the copy at 120 and the
-// source at 150. The copy has passed 100, so RecordsAsOf becomes 12:00:00, and 150 becomes the next mark.
+// source at 150. The copy is beyond 100, so RecordsAsOf becomes 12:00:00, and 150 becomes the next mark.
 func (a *assessor) setRecency(topic *observe.Topic, verdict *Topic) {
 	if topic.Stored == nil || verdict.recordsDiffer {
 		return

@@ -26,7 +26,7 @@ func (a *assessor) assessTopic(topic *observe.Topic, verdict *Topic) {
 	}
 	verdict.adviseSavingOnlyCopy() // the problems above may advise deleting records that only the target still has
 	if a.Snapshot.SameOffsets && !topic.Finished() {
-		a.checkReaders(verdict)
+		a.checkGroupsOfMirror(verdict)
 	}
 	a.checkRetention(topic, verdict)
 	a.checkProducersQuiet(topic, verdict)
@@ -107,16 +107,16 @@ func WhyBlocked(topic *observe.Topic) string {
 	return "" // the topic is empty, or is the right mirror: a run may have been killed just after creating it
 }
 
-// checkReaders adds a problem for each group that keeps a mirror from being promoted. No run copies a topic's commits
+// checkGroupsOfMirror adds a problem for each group that keeps a mirror from being promoted. No run copies a topic's commits
 // after its promotion, so its groups must have stopped on the source, and the target must have their last commits.
-func (a *assessor) checkReaders(verdict *Topic) {
+func (a *assessor) checkGroupsOfMirror(verdict *Topic) {
 	if a.Snapshot.GroupListing.Err != nil { // the list of groups may be incomplete
 		verdict.add(CommitsBehind, silent, "the groups cannot be listed")
 	}
 	if commit, exists := a.commitsToRemove[verdict.Name]; exists {
 		verdict.add(CommitsBehind, silent, "the source has deleted %v, which the target still has", commit)
 	}
-	for _, group := range a.readersOf[verdict.Name] {
+	for _, group := range a.groupsByTopic[verdict.Name] {
 		switch {
 		case a.activeOnSource[group.Name]:
 			verdict.add(ConsumersActive, silent,

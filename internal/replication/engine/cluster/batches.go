@@ -55,7 +55,7 @@ func (b *Batches) addFirst(ctx context.Context, c *Chunk, raw []byte, rebuildLim
 		return err
 	}
 	fewerRecordsThanOffsets := c.Next+int64(batch.Count) <= batch.LastOffset()
-	c.PassedGap = c.PassedGap || fewerRecordsThanOffsets
+	c.CrossedGap = c.CrossedGap || fewerRecordsThanOffsets
 	c.Next, c.batches = batch.LastOffset()+1, c.batches[len(raw):]
 	b.end = c.Next
 	b.records += int64(batch.Count)

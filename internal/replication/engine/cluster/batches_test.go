@@ -119,6 +119,6 @@ func TestCutStopsAtAnOffsetThatWasCompactedAway(t *testing.T) {
 
 	c = newChunk(&kmsg.FetchResponseTopicPartition{RecordBatches: log[len(added):], LastStableOffset: 6}, 2, Committed)
 	c.Cut(3)
-	require.True(t, c.Empty() && c.PassedGap)
+	require.True(t, c.Empty() && c.CrossedGap)
 	require.EqualValues(t, 3, c.Next)
 }

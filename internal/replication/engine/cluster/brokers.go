@@ -78,7 +78,7 @@ func (c *Cluster) AnyBroker() kmsg.Requestor {
 }
 
 // CheckingClusterID returns a view of c that accepts a response from AnyBroker only if the same broker, asked directly
-// afterwards, has the cluster ID id. That matters because a broker's address may have passed to another cluster.
+// afterwards, has the cluster ID id. That matters because a broker's address may belong to another cluster by now.
 // Metadata must have succeeded before.
 func (c *Cluster) CheckingClusterID(id string) *Cluster {
 	view := *c

@@ -36,9 +36,9 @@ type Chunk struct {
 	// End is the offset up to which the partition could be read: its last stable offset, or for an Uncommitted read its
 	// high watermark.
 	End int64
-	// PassedGap says that Next has passed an offset whose record was removed, as by compaction. Transaction markers and
+	// CrossedGap says that Next has moved beyond an offset whose record was removed, as by compaction. Transaction markers and
 	// aborted records do not count.
-	PassedGap bool
+	CrossedGap bool
 	// DropsOldTombstones says that the broker may count delete.retention.ms from when a tombstone was
 	// written, and not from the compaction that removed its key's values (KIP-534).
 	DropsOldTombstones bool
@@ -179,7 +179,7 @@ func (c *Chunk) EachToEnd(ctx context.Context, visit func(*Record) bool) error {
 		case more.Err != nil:
 			return more.Err
 		default:
-			more.Chunk.PassedGap = c.PassedGap
+			more.Chunk.CrossedGap = c.CrossedGap
 			*c = *more.Chunk
 		}
 	}
@@ -221,7 +221,7 @@ func (c *Chunk) readBatch(ctx context.Context, raw []byte, visit func(*Record) b
 // skipTo moves Next over offsets that have no record, and notes the gap.
 func (c *Chunk) skipTo(offset int64) {
 	if offset > c.Next {
-		c.Next, c.PassedGap = offset, true
+		c.Next, c.CrossedGap = offset, true
 	}
 }
 

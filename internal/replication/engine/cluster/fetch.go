@@ -13,7 +13,7 @@ import (
 	"github.com/iggykafka/gateway/internal/protocol"
 )
 
-// Isolation says whether a reader gets the records of open and aborted transactions.
+// Isolation says whether a read returns the records of open and aborted transactions.
 type Isolation int8
 
 // The isolation levels of Fetch.

@@ -59,7 +59,7 @@ func (c *Cluster) BoundsOrErrors(ctx context.Context, partitions []Partition) (b
 			if err == nil {
 				delete(failed, p)
 				lastStable := stables[i].Offset
-				end := max(lastStable, ends[i].Offset) // the last stable offset was read later, and may have passed the end
+				end := max(lastStable, ends[i].Offset) // the last stable offset was read later, and may lie beyond the end
 				bounds[p] = Bounds{Start: starts[i].Offset, LastStable: lastStable, End: end, LeaderEpoch: ends[i].Epoch}
 				continue
 			}

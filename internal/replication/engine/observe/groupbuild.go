@@ -21,7 +21,7 @@ import (
 //
 // For each group, r.epochOfCopiedCommit remembers the target's leader epochs from earlier calls, so that hasOwnOffset
 // can tell whether the target has restarted since. setGroups rebuilds that map, to forget the groups that are gone.
-func (r *groupReader) setGroups(ctx context.Context, snapshot *Snapshot, offsets groupOffsets) (all []*Group, _ error) {
+func (r *groupRetriever) setGroups(ctx context.Context, snapshot *Snapshot, offsets groupOffsets) (all []*Group, _ error) {
 	snapshot.Groups = nil
 	previousEpochs := r.epochOfCopiedCommit
 	r.epochOfCopiedCommit = map[string]leaderEpochs{}
@@ -49,7 +49,7 @@ func (r *groupReader) setGroups(ctx context.Context, snapshot *Snapshot, offsets
 }
 
 // buildGroup returns the group, which is unknown if its offsets or configs cannot be read. It returns only a fatal error.
-func (r *groupReader) buildGroup(ctx context.Context, snapshot *Snapshot, name string, offsets groupOffsets) (*Group, error) {
+func (r *groupRetriever) buildGroup(ctx context.Context, snapshot *Snapshot, name string, offsets groupOffsets) (*Group, error) {
 	readingBeganAt := r.unknownTimes.roundBeganAt
 	group := &Group{
 		Name: name, Certainty: Certainty{Presence: Present, Since: readingBeganAt},
@@ -92,7 +92,7 @@ func (r *groupReader) buildGroup(ctx context.Context, snapshot *Snapshot, name s
 }
 
 // readShareGroup reads the configs of a share group, and finds those that the target lacks.
-func (r *groupReader) readShareGroup(ctx context.Context, name string) (*ShareGroup, error) {
+func (r *groupRetriever) readShareGroup(ctx context.Context, name string) (*ShareGroup, error) {
 	configsOn := func(side *lister) (cluster.Configs, error) {
 		described, err := side.Describe(ctx, kmsg.ConfigResourceTypeGroupConfig, []string{name})
 		return described[name].Overrides, cmp.Or(err, described[name].Err)

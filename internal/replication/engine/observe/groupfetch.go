@@ -22,7 +22,7 @@ type groupOffsets struct {
 }
 
 // fetch reads the groups' offsets on both sides. It also sets snapshot.GroupListing and r.sourceGroups.
-func (r *groupReader) fetch(ctx context.Context, snapshot *Snapshot) (offsets groupOffsets, err error) {
+func (r *groupRetriever) fetch(ctx context.Context, snapshot *Snapshot) (offsets groupOffsets, err error) {
 	// Each fetch is a round. A fact that stays unknown over several rounds keeps the time of its first failure.
 	r.unknownTimes.beginRound(time.Now())
 	offsets.source, err = r.fetchSource(ctx, snapshot)
@@ -35,7 +35,7 @@ func (r *groupReader) fetch(ctx context.Context, snapshot *Snapshot) (offsets gr
 
 // fetchSource reads the offsets of the source's selected groups. A list may omit groups, so it also asks for those that
 // the previous call has found, those whose commits a run has copied, and those that the operator has named exactly.
-func (r *groupReader) fetchSource(ctx context.Context, snapshot *Snapshot) (map[string]cluster.GroupOffsets, error) {
+func (r *groupRetriever) fetchSource(ctx context.Context, snapshot *Snapshot) (map[string]cluster.GroupOffsets, error) {
 	expected := slices.AppendSeq(r.sourceGroups, maps.Keys(snapshot.State.CopiedGroups()))
 	listing, err := r.source.allGroups(ctx, snapshot.SourceMetadata, expected...)
 	if err != nil {
@@ -69,7 +69,7 @@ func selectedGroups(snapshot *Snapshot, names []string) []string {
 // recheckTopics marks the source's list of groups as incomplete if the fetched offsets may not fit the snapshot's
 // topics. The source omits the offsets for a topic that has disappeared since the snapshot, and the snapshot has no
 // place for those of a topic that was created since.
-func (r *groupReader) recheckTopics(ctx context.Context, snapshot *Snapshot, groups map[string]cluster.GroupOffsets) error {
+func (r *groupRetriever) recheckTopics(ctx context.Context, snapshot *Snapshot, groups map[string]cluster.GroupOffsets) error {
 	// If this request fails, the checks below run on empty metadata. That is harmless, because the error ends the fetch.
 	current, err := r.pair.Source.Metadata(ctx)
 	if current.ID != snapshot.SourceMetadata.ID { // the offsets may be those of another cluster at the same address
@@ -95,7 +95,7 @@ func (r *groupReader) recheckTopics(ctx context.Context, snapshot *Snapshot, gro
 }
 
 // listingFact turns the source's listing into a fact, which is unknown if the list was marked as incomplete.
-func (r *groupReader) listingFact(listing GroupListing) Fact[GroupListing] {
+func (r *groupRetriever) listingFact(listing GroupListing) Fact[GroupListing] {
 	fact := PresentFact(listing, r.unknownTimes.roundBeganAt)
 	if r.source.whyIncomplete != nil {
 		fact.Certainty = r.unknownTimes.unknown(r.source.Name, r.source.whyIncomplete)
@@ -104,7 +104,7 @@ func (r *groupReader) listingFact(listing GroupListing) Fact[GroupListing] {
 }
 
 // relevantGroups keeps those of the source's groups that have, or may have, offsets for a selected topic.
-func (r *groupReader) relevantGroups(snapshot *Snapshot, groups []string, all map[string]cluster.GroupOffsets) []string {
+func (r *groupRetriever) relevantGroups(snapshot *Snapshot, groups []string, all map[string]cluster.GroupOffsets) []string {
 	// These are the topics that the source has not described, for example because the client lacks the permission.
 	hiddenTopics := slices.DeleteFunc(slices.Clone(snapshot.Topics), func(t *Topic) bool { return t.Source.Known() })
 	isSelected := func(topic string) bool { return snapshot.Topic(topic) != nil }
@@ -125,7 +125,7 @@ func (r *groupReader) relevantGroups(snapshot *Snapshot, groups []string, all ma
 
 // fetchTarget reads the target's offsets of the groups in r.sourceGroups. If the copies are mirrors, it also reads
 // those of the target's other selected groups, to find the commits that only the target has.
-func (r *groupReader) fetchTarget(ctx context.Context, snapshot *Snapshot) (map[string]cluster.GroupOffsets, error) {
+func (r *groupRetriever) fetchTarget(ctx context.Context, snapshot *Snapshot) (map[string]cluster.GroupOffsets, error) {
 	names := slices.Clone(r.sourceGroups)
 	if snapshot.SameOffsets {
 		expected := slices.AppendSeq(names, maps.Keys(snapshot.State.CopiedGroups()))

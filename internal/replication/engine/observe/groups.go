@@ -11,8 +11,8 @@ import (
 // This file adds the groups to a snapshot. It fetches their offsets from both sides, builds a Group from those of each
 // group, and translates the source's offsets into the target's.
 
-// groupReader reads the groups of both sides, and remembers what the next reading needs.
-type groupReader struct {
+// groupRetriever reads the groups of both sides, and remembers what the next reading needs.
+type groupRetriever struct {
 	pair           *pair.Pair
 	source, target *lister
 	unknownTimes   unknownTimes // since when each unknown group has been unknown
@@ -26,7 +26,7 @@ type groupReader struct {
 	epochOfCopiedCommit map[string]leaderEpochs
 }
 
-// sourceOffset is the key of groupReader.translations: an offset in the source of one partition's copy.
+// sourceOffset is the key of groupRetriever.translations: an offset in the source of one partition's copy.
 type sourceOffset struct {
 	partition *state.Partition
 	offset    int64
@@ -49,13 +49,13 @@ func (o *Observer) AddGroups(ctx context.Context, snapshot *Snapshot) error {
 // MarkGroupUnknown marks a group of the last snapshot as unknown, for a reason that the caller has found.
 func (o *Observer) MarkGroupUnknown(g *Group, reason error) { o.groups.markUnknown(g, reason) }
 
-func (r *groupReader) markUnknown(g *Group, reason error) {
+func (r *groupRetriever) markUnknown(g *Group, reason error) {
 	g.Certainty = r.unknownTimes.unknown(g.Subject(), reason)
 }
 
 // add sets snapshot.Groups and snapshot.CommitComparison from the fetched offsets. A group that only the target has is
 // not added to Groups, but its commits are compared.
-func (r *groupReader) add(ctx context.Context, snapshot *Snapshot, offsets groupOffsets) error {
+func (r *groupRetriever) add(ctx context.Context, snapshot *Snapshot, offsets groupOffsets) error {
 	// A run may have copied commits since the state was last read, and those would seem to come from consumers on the target.
 	stateTopicExists := r.pair.StateLog != nil
 	if stateTopicExists && len(offsets.target) > 0 {
@@ -103,7 +103,7 @@ func mirrorCommitsOf(snapshot *Snapshot, group *Group, offsets cluster.GroupOffs
 
 // translate sets Translated in the groups' offsets to the target offset that corresponds to the source's commit. It skips
 // a commit if the partition has not been copied that far.
-func (r *groupReader) translate(ctx context.Context, snapshot *Snapshot) error {
+func (r *groupRetriever) translate(ctx context.Context, snapshot *Snapshot) error {
 	nextCache := map[sourceOffset]int64{}
 	for _, group := range snapshot.Groups {
 		for i := range group.Offsets {

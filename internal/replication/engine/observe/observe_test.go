@@ -15,7 +15,7 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// A comparison that reuses configs must neither pass for a fresh one nor put the next one off.
+// A comparison that reuses configs must neither count as a fresh one nor put the next one off.
 func TestSnapshotIsAsOldAsItsOldestConfigs(t *testing.T) {
 	now := time.Now()
 	readAgo := func(age time.Duration) *Topic {

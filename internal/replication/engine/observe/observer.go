@@ -34,7 +34,7 @@ type Observer struct {
 	// so that a list which omits one is not taken for its deletion.
 	uncopied     map[string]bool
 	lastSnapshot *Snapshot
-	groups       groupReader
+	groups       groupRetriever
 }
 
 // New returns an Observer. It retries a request about one topic, partition or group for up to retryLimit, and then
@@ -46,7 +46,7 @@ func New(sides *pair.Pair, retryLimit time.Duration) *Observer {
 	if sides.Source != nil { // it is nil for a command that works without the source
 		o.source = sides.Source.WithRetryLimit(retryLimit)
 	}
-	o.groups = groupReader{pair: sides, source: newLister(o.source), target: newLister(o.target)}
+	o.groups = groupRetriever{pair: sides, source: newLister(o.source), target: newLister(o.target)}
 	return o
 }
 

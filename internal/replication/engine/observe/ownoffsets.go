@@ -22,7 +22,7 @@ import (
 type leaderEpochs map[cluster.Partition]int32
 
 // hasOwnOffset reports whether a group has an offset for a selected topic on the target that no run has committed.
-func (r *groupReader) hasOwnOffset(ctx context.Context, snapshot *Snapshot, group string, offsets kadm.OffsetResponses) bool {
+func (r *groupRetriever) hasOwnOffset(ctx context.Context, snapshot *Snapshot, group string, offsets kadm.OffsetResponses) bool {
 	for _, partitions := range offsets {
 		for _, commit := range partitions {
 			if commit.At >= 0 && snapshot.Topic(commit.Topic) != nil && !r.committedByRun(ctx, snapshot, group, commit.Offset) {
@@ -35,7 +35,7 @@ func (r *groupReader) hasOwnOffset(ctx context.Context, snapshot *Snapshot, grou
 
 // committedByRun reports whether a run has set a group's offset on the target. If the state has that very offset, it
 // remembers the partition's leader epoch.
-func (r *groupReader) committedByRun(ctx context.Context, snapshot *Snapshot, group string, commit kadm.Offset) bool {
+func (r *groupRetriever) committedByRun(ctx context.Context, snapshot *Snapshot, group string, commit kadm.Offset) bool {
 	name := cluster.Partition{Topic: commit.Topic, Index: commit.Partition}
 	topic := snapshot.Topic(commit.Topic)
 	// Partition.Stored would return nil if the source has recreated the topic. A run's commits must still be
@@ -61,7 +61,7 @@ func (r *groupReader) committedByRun(ctx context.Context, snapshot *Snapshot, gr
 
 // targetMayHaveRestarted reports whether a partition's leader epoch may have changed since a run's commit for the group
 // was last seen there. It reads the epoch again, because the snapshot's may date from before a restart.
-func (r *groupReader) targetMayHaveRestarted(ctx context.Context, group string, name cluster.Partition) bool {
+func (r *groupRetriever) targetMayHaveRestarted(ctx context.Context, group string, name cluster.Partition) bool {
 	epoch, seen := r.epochOfCopiedCommit[group][name]
 	if !seen {
 		return true

@@ -24,7 +24,7 @@ import (
 // So the bookmarks are read before the windows, and those that are new by then are added afterwards.
 
 // sourceOffsets reads the offsets of the named groups, and of the bookmark groups that it finds meanwhile.
-func (r *groupReader) sourceOffsets(ctx context.Context, snapshot *Snapshot, names []string) (map[string]cluster.GroupOffsets, error) {
+func (r *groupRetriever) sourceOffsets(ctx context.Context, snapshot *Snapshot, names []string) (map[string]cluster.GroupOffsets, error) {
 	isOther := func(name string) bool { return !failedjobs.IsBookmarkGroup(name) }
 	all, err := r.source.offsets(ctx, slices.DeleteFunc(slices.Clone(names), isOther), nil)
 	if err != nil {
@@ -40,7 +40,7 @@ func (r *groupReader) sourceOffsets(ctx context.Context, snapshot *Snapshot, nam
 
 // addNewBookmarks reads the bookmarks of all share groups again. It gives a share group an error if they cannot be
 // copied together with its windows.
-func (r *groupReader) addNewBookmarks(ctx context.Context, snapshot *Snapshot, all map[string]cluster.GroupOffsets) error {
+func (r *groupRetriever) addNewBookmarks(ctx context.Context, snapshot *Snapshot, all map[string]cluster.GroupOffsets) error {
 	owners := map[string]string{}
 	for name, offsets := range all {
 		for topic := range offsets.OffsetResponses {
@@ -106,7 +106,7 @@ func (g *Group) decideOnWindows(snapshot *Snapshot, source, target cluster.Share
 
 // countLettersLeftBehind sets Offset.LettersLeftBehind. Translated offsets leave all open letters behind, because a letter
 // names its job by the source's offset. It returns only a fatal error.
-func (r *groupReader) countLettersLeftBehind(ctx context.Context, snapshot *Snapshot, g *Group, source cluster.ShareProgress) error {
+func (r *groupRetriever) countLettersLeftBehind(ctx context.Context, snapshot *Snapshot, g *Group, source cluster.ShareProgress) error {
 	if snapshot.SameOffsets || !source.KnowsWindows { // Kafka and older gateways have no open letters
 		return nil
 	}

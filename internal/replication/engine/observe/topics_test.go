@@ -123,7 +123,7 @@ func TestCommitsOfBothSides(t *testing.T) {
 	for _, same := range []bool{true, false} {
 		topic := mirrored("t")
 		s := &Snapshot{SameOffsets: same, Topics: []*Topic{topic}, GroupListing: PresentFact(GroupListing{}, time.Time{})}
-		r := &groupReader{pair: &pair.Pair{}, source: &lister{}, target: &lister{}, sourceGroups: slices.Sorted(maps.Keys(read.source))}
+		r := &groupRetriever{pair: &pair.Pair{}, source: &lister{}, target: &lister{}, sourceGroups: slices.Sorted(maps.Keys(read.source))}
 		r.target.listedGroups = kadm.ListedGroups{"share": {ProtocolType: "share"}}
 		r.unknownTimes.beginRound(time.Time{})
 		require.NoError(t, r.add(t.Context(), s, read))

@@ -45,7 +45,7 @@ func TestVersion3(t *testing.T) {
 	last := len(values) - 1
 	require.NoError(t, restored.fold(int64(last), values[last], true))
 	require.Equal(t, whole, restored)
-	require.Same(t, p, whole.Partition(orders), "a reader that has missed nothing keeps its state")
+	require.Same(t, p, whole.Partition(orders), "a Log that has missed nothing keeps its state")
 }
 
 func TestSnapshotHasTheWholeState(t *testing.T) {

@@ -13,7 +13,7 @@ import (
 )
 
 // snapshot begins a record whose other entries add up to the whole state, so that the records before it can be deleted.
-// Only a reader that has missed those records applies it. A migration with translated offsets has no snapshots, because
+// Only a Log that has missed those records applies it. A migration with translated offsets has no snapshots, because
 // its offset map is in the earlier records.
 type snapshot struct {
 	claim     Claim

@@ -4,8 +4,8 @@
 // These invariants hold:
 //
 //  1. It never changes the source. On a promoted target, it creates the missing topics of saved records.
-//  2. It passes on every committed record of the selected topics that is not known to have been
-//     copied, also of topics that no run has selected. In doubt, it passes on too many.
+//  2. It saves every committed record of the selected topics that is not known to have been
+//     copied, also of topics that no run has selected. In doubt, it saves too many.
 //  3. Whatever it cannot read is an error, and so is a source that still gets records. Without an
 //     error, the source has no record that would be lost with it.
 package salvage
@@ -57,7 +57,7 @@ type saver struct {
 	failed   error              // the error of write, which ends the operation
 }
 
-// Save passes each record that the target never got to write. The result is nil if it could not start.
+// Save calls write with each record that the target never got. The result is nil if it could not start.
 func Save(ctx context.Context, p *pair.Pair, write Writer) (*Result, error) {
 	source, _, err := p.Open(ctx)
 	err = cmp.Or(err, p.RequireStarted(), p.RequireTopics(source))

@@ -136,7 +136,7 @@ func (a audit) conclude(now time.Time, currentState *state.State) (entries []sta
 
 	if a.err == nil {
 		removeNote(state.ComparisonErrorNote(index))
-	} else if p.lastTurnFailed { // report only the second error in a row, because one may be from a passing outage
+	} else if p.lastTurnFailed { // report only the second error in a row, because one may be from a brief outage
 		setNote(state.ComparisonErrorNote(index), a.err.Error())
 	}
 	p.lastTurnFailed = a.err != nil

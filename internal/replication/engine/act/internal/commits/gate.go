@@ -14,8 +14,8 @@ import (
 )
 
 // gate delays the commits for mirrors. Just after it has read the source's commits, it takes a mark: the log
-// end offsets of all source partitions. It holds the commits until every mirror has reached that mark, and then lets
-// them pass.
+// end offsets of all source partitions. It holds the commits until every mirror has reached that mark, and then
+// releases them.
 //
 // Say that an application reads order 7, writes an invoice, and commits offset 8. The topic of orders is copied, that
 // of invoices lags, and the source is lost. If the commit had been copied, the application would continue with order 8
@@ -26,10 +26,10 @@ import (
 // Some applications, such as Kafka Connect, store how far they have come in records of a topic. These checkpoints wait
 // at the gate too: the job that copies such a partition gets no further than the gate has released.
 type gate struct {
-	held   reading       // waits until the mirrors have reached mark
-	mark   *observe.Mark // nil if nothing waits
-	passed reading       // the latest reading that has passed, and so may be copied
-	// unreached has the passed commits of groups that read checkpoints, until those checkpoints have been copied too.
+	held     reading       // waits until the mirrors have reached mark
+	mark     *observe.Mark // nil if nothing waits
+	released reading       // the latest reading that has been released, and so may be copied
+	// unreached has the released commits of groups that read checkpoints, until those checkpoints have been copied too.
 	unreached unreachedCommits
 }
 
@@ -39,24 +39,24 @@ type reading struct {
 	checkpointEnds map[*copier.Job]int64 // the last stable offset of each partition with checkpoints
 	allGroupsKnown bool                  // every group could be read
 	// asOf says how recent the reading is. It is when the snapshot began, because a topic that was created later is
-	// missing. If some group could not be read, it stays at the asOf of the reading that has passed.
+	// missing. If some group could not be read, it stays at the asOf of the reading that has been released.
 	asOf time.Time
 }
 
-// admit lets the held reading pass if it can, and then holds that of the snapshot under a new mark. While the earlier
+// admit releases the held reading if it can, and then holds that of the snapshot under a new mark. While the earlier
 // reading must wait, admit ignores new ones. Otherwise the mark would move on in every sync, and the mirrors of a busy
 // source would never reach it.
 func (g *gate) admit(ctx context.Context, observer *observe.Observer, snapshot *observe.Snapshot, jobs []*copier.Job) error {
 	if g.isHolding() && assess.MarkIsOutdated(snapshot, g.mark) {
 		g.mark = nil // the mirrors may never reach it, as after a topic was recreated, so give up the held reading
 	}
-	g.passIfMarkReached(snapshot)
+	g.releaseIfMarkReached(snapshot)
 	if g.isHolding() {
 		return nil
 	}
 	g.held = g.read(snapshot, jobs)
-	if g.held.hasSameOffsets(g.passed) { // they have passed before, and so need no new mark
-		g.passed = g.held
+	if g.held.hasSameOffsets(g.released) { // they have been released before, and so need no new mark
+		g.released = g.held
 		return nil
 	}
 	var err error
@@ -64,23 +64,23 @@ func (g *gate) admit(ctx context.Context, observer *observe.Observer, snapshot *
 	if err != nil {
 		return err
 	}
-	g.passIfMarkReached(snapshot)
+	g.releaseIfMarkReached(snapshot)
 	return nil
 }
 
 func (g *gate) isHolding() bool { return g.mark != nil }
 
-// passIfMarkReached lets the held reading pass once no mirror is behind the mark. Partitions with checkpoints do not
+// releaseIfMarkReached releases the held reading once no mirror is behind the mark. Partitions with checkpoints do not
 // count as behind, because their records wait for this very step. Nor do mirrors that are promoted, or whose source
 // has lost its tail or has been deleted or recreated.
-func (g *gate) passIfMarkReached(snapshot *observe.Snapshot) {
+func (g *gate) releaseIfMarkReached(snapshot *observe.Snapshot) {
 	if !g.isHolding() || len(assess.BehindMark(snapshot, g.mark)) > 0 {
 		return
 	}
-	g.passed = g.held
+	g.released = g.held
 	g.mark = nil
-	g.unreached.keepOnly(g.passed.offsets)
-	for job, end := range g.passed.checkpointEnds {
+	g.unreached.keepOnly(g.released.offsets)
+	for job, end := range g.released.checkpointEnds {
 		job.Handle(partition.Released{Below: end})
 	}
 }
@@ -90,7 +90,7 @@ func (g *gate) read(snapshot *observe.Snapshot, jobs []*copier.Job) reading {
 		offsets:        map[observe.GroupPartition]kadm.Offset{},
 		checkpointEnds: map[*copier.Job]int64{},
 		allGroupsKnown: snapshot.AllGroupsKnown(),
-		asOf:           g.passed.asOf,
+		asOf:           g.released.asOf,
 	}
 	if r.allGroupsKnown {
 		r.asOf = snapshot.BeganAt
@@ -112,12 +112,12 @@ func (r reading) hasSameOffsets(other reading) bool {
 	return maps.Equal(r.offsets, other.offsets) && maps.Equal(r.checkpointEnds, other.checkpointEnds)
 }
 
-// prolongRunForFirstCommits keeps a run from ending before any commit has passed. A run may end once each job has copied
-// up to its aim, which at first is the source's log end offset at the start of the run. If that is 100 and the first
-// mark is at 105, the commits would never pass. So the aim is raised to 105.
+// prolongRunForFirstCommits keeps a run from ending before any commit is released. A run may end once each job has
+// copied up to its aim, which at first is the source's log end offset at the start of the run. If that is 100 and the
+// first mark is at 105, the commits would never be released. So the aim is raised to 105.
 func (g *gate) prolongRunForFirstCommits(jobs []*copier.Job) {
-	somePassed := g.passed.offsets != nil
-	if somePassed || !g.isHolding() {
+	someReleased := g.released.offsets != nil
+	if someReleased || !g.isHolding() {
 		return
 	}
 	for _, job := range jobs {

@@ -45,11 +45,11 @@ func TestCommitsDoNotWaitForTheEndOfARecreatedTopic(t *testing.T) {
 	}
 	require.NoError(t, g.admit(t.Context(), nil, snapshotOfOrders(now.Add(time.Minute), 10, 10), nil))
 	require.Nil(t, g.mark)
-	require.Empty(t, g.passed.offsets, "the held commits belong to the old topic")
+	require.Empty(t, g.released.offsets, "the held commits belong to the old topic")
 }
 
 func TestNoCommitIsDueBeyondThatOfTheSource(t *testing.T) {
-	g := gate{passed: reading{offsets: map[observe.GroupPartition]kadm.Offset{ofBilling: {At: 8}}}}
+	g := gate{released: reading{offsets: map[observe.GroupPartition]kadm.Offset{ofBilling: {At: 8}}}}
 	for onSource, want := range map[int64]int64{9: 8, 3: 3} {
 		offset := observe.Offset{Partition: firstOfOrders, Source: kadm.Offset{At: onSource}, Target: kadm.Offset{At: -1}}
 		due := g.due(snapshotOfOrders(time.Now(), 10, 10), &observe.Group{Name: "billing", Offsets: []observe.Offset{offset}})
@@ -60,9 +60,9 @@ func TestNoCommitIsDueBeyondThatOfTheSource(t *testing.T) {
 
 func TestEarlierCommitIsDueWhileTheLatestIsAheadOfItsMirror(t *testing.T) {
 	var g gate
-	// review lets a commit pass, dated by its offset, and returns the one that is due.
+	// review releases a commit, dated by its offset, and returns the one that is due.
 	review := func(commit, copied int64) int64 {
-		g.passed = reading{offsets: map[observe.GroupPartition]kadm.Offset{ofBilling: {At: commit}}, asOf: time.Unix(commit, 0)}
+		g.released = reading{offsets: map[observe.GroupPartition]kadm.Offset{ofBilling: {At: commit}}, asOf: time.Unix(commit, 0)}
 		offset := observe.Offset{Partition: firstOfOrders, Source: kadm.Offset{At: commit}, Target: kadm.Offset{At: -1}}
 		due := g.due(snapshotOfOrders(time.Now(), copied, 100), &observe.Group{Name: "billing", Offsets: []observe.Offset{offset}})
 		if len(due) == 0 {

@@ -10,13 +10,13 @@ import (
 
 // unreachedCommits makes sure that a mirror never gets a commit beyond its own log end offset.
 //
-// Normally the gate (gate.go) sees to that: it lets a commit pass only once the mirrors have all that the source had when
+// Normally the gate (gate.go) sees to that: it releases a commit only once the mirrors have all that the source had when
 // the commit was read. But it does not wait for a partition in which an application such as Kafka Connect stores its
-// progress, because those records wait at the gate themselves, and are copied only after the commits have passed. If a
-// group reads such a partition, its commit therefore passes before the mirror has the records:
+// progress, because those records wait at the gate themselves, and are copied only after the commits are released. If a
+// group reads such a partition, its commit is therefore released before the mirror has the records:
 //
-//	sync 1  the mirror ends at 4; commit 5 passes, and record 4 is copied afterwards
-//	sync 2  the mirror ends at 5; commit 6 passes, and record 5 is copied afterwards
+//	sync 1  the mirror ends at 4; commit 5 is released, and record 4 is copied afterwards
+//	sync 2  the mirror ends at 5; commit 6 is released, and record 5 is copied afterwards
 //
 // In a busy partition the latest commit is always ahead of the mirror. So sync 1 remembers the 5, and sync 2 copies it.
 type unreachedCommits struct {
@@ -25,7 +25,7 @@ type unreachedCommits struct {
 }
 
 // newestReached returns the commit to copy for one group and partition, if there is one. The first choice is the latest
-// commit that has passed the gate, and the second is the one that waits. It also decides which commit waits next.
+// commit that the gate has released, and the second is the one that waits. It also decides which commit waits next.
 func (u *unreachedCommits) newestReached(
 	key observe.GroupPartition, mirror *observe.Partition, latest datedCommit,
 ) (commit datedCommit, found bool) {

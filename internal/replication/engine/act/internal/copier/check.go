@@ -16,7 +16,7 @@ import (
 // checkSources checks the partition of each job that asks for it, as a job does at the start of a run and after a
 // change of leader.
 //
-// With many partitions that can take long. So once the deadline has passed, checkSources returns after the next group
+// With many partitions that can take long. So after the deadline, checkSources returns after the next group
 // of partitions in which it finds one intact. The worker then has at least that one to copy, and the next call checks the
 // rest. A group shares its requests. The groups grow, so that a distant source costs few round trips, while a slow link
 // does not overrun the deadline by much.

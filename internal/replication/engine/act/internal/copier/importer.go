@@ -69,7 +69,7 @@ func (w *importer) pack(ctx context.Context, tasks []*task) (deliveries []delive
 		case len(batches) > 0:
 			// If the source's offsets have a gap, compaction may have removed a tombstone there, which the mirror then never
 			// gets. Unless the job can rule that out, it asks for the keys of both sides to be compared later.
-			actions := t.job.Handle(partition.Packed{SpansGap: t.chunk.PassedGap})
+			actions := t.job.Handle(partition.Packed{SpansGap: t.chunk.CrossedGap})
 			entries = append(entries, actions.Entries...)
 			deliveries = append(deliveries, delivery{task: t, batches: batches, recordCount: recordCount})
 		case t.chunk.Empty(): // the fetch has brought nothing that moves the position

@@ -65,7 +65,7 @@ func (w *producer) buildBatches(ctx context.Context, tasks []*task) (sends []sen
 			continue
 		}
 		batch, err := w.batcher.takeBatch(ctx, t.chunk, t.job.Stored)
-		spansGap := t.chunk.PassedGap // compaction has removed records among the offsets taken
+		spansGap := t.chunk.CrossedGap // compaction has removed records among the offsets taken
 		switch {
 		case err != nil:
 			t.dropChunk(partition.SourceFailed{Err: err})
@@ -74,7 +74,7 @@ func (w *producer) buildBatches(ctx context.Context, tasks []*task) (sends []sen
 			entries = append(entries, actions.Entries...)
 			sends = append(sends, send{task: t, batch: batch})
 		case t.chunk.Next > t.position(): // there were only transaction markers, aborted records or a gap
-			actions := t.job.Handle(partition.Passed{NextPosition: t.chunk.Next, SpansGap: spansGap})
+			actions := t.job.Handle(partition.Advanced{NextPosition: t.chunk.Next, SpansGap: spansGap})
 			entries = append(entries, actions.Entries...)
 		case t.chunk.Empty(): // the fetch has brought nothing that moves the position
 			t.dropChunk(partition.Stalled{})
@@ -109,7 +109,7 @@ func (w *producer) produce(ctx context.Context, sends []send) (doubtful []send, 
 	return doubtful, w.link.stateLog.Append(ctx, entries...)
 }
 
-// report passes the outcome of a send to its job, and counts the records that the job now knows to be on the target.
+// report hands the outcome of a send to its job, and counts the records that the job now knows to be on the target.
 func (w *producer) report(s send, outcome partition.Event) partition.Actions {
 	actions := s.task.job.Handle(outcome)
 	if actions.CopiedCount > 0 {

@@ -22,9 +22,9 @@ const (
 
 // sourceLog is a partition of the source. Each batch has one offset.
 type sourceLog struct {
-	task       *task
-	batches    []int // sizes
-	passedOver int   // the delivered responses in a row that have left out its next batch
+	task         *task
+	batches      []int // sizes
+	leftOutCount int   // the delivered responses in a row that have left out its next batch
 }
 
 func (l *sourceLog) uncopied() []int { return l.batches[l.task.position():] }
@@ -92,9 +92,9 @@ func (s *source) round(r *rotation, tasks []*task, overQuota bool) bool {
 	r.advance(tasks, results, s.now)
 	for i, t := range tasks {
 		log := s.logOf(t)
-		log.passedOver++
+		log.leftOutCount++
 		if counts[i] > 0 || len(log.uncopied()) == 0 {
-			log.passedOver = 0
+			log.leftOutCount = 0
 		}
 		t.job.Stored.SourcePosition += counts[i]
 		t.chunk = nil
@@ -140,7 +140,7 @@ func TestEveryPartitionGetsItsTurn(t *testing.T) {
 			}
 			s.round(&r, s.tasks(), false)
 			for _, log := range active {
-				require.LessOrEqual(t, log.passedOver, len(active), "seed %d, %v", seed, log.task.job.Name())
+				require.LessOrEqual(t, log.leftOutCount, len(active), "seed %d, %v", seed, log.task.job.Name())
 			}
 		}
 	}
@@ -166,7 +166,7 @@ func TestTurnsFollowJobsToOtherWorkers(t *testing.T) {
 				}
 			}
 			for _, log := range active {
-				require.LessOrEqual(t, log.passedOver, len(active), "seed %d, %v", seed, log.task.job.Name())
+				require.LessOrEqual(t, log.leftOutCount, len(active), "seed %d, %v", seed, log.task.job.Name())
 			}
 		}
 	}

@@ -164,7 +164,7 @@ func (s *story) event(name string, a arguments) Event {
 		FetchFailed{cluster.Failure{Side: "source", Err: a.err(), Served: s.now}}, OutOfRange{s.source},
 		Packed{a.has("gap")}, TooLarge{200, 100}, Imported{a.err()}, SkipsJudged{},
 		TargetListed{cluster.Bounds{Start: a["from"], End: a["to"]}}, TailRead{tail, a["to"]}, TailUnreadable{a.err()},
-		Batched{s.batch, a.has("gap")}, Passed{a["to"], a.has("gap")}, Produced{s.batch, cluster.Written{BaseOffset: a["base"], Err: a.err()}},
+		Batched{s.batch, a.has("gap")}, Advanced{a["to"], a.has("gap")}, Produced{s.batch, cluster.Written{BaseOffset: a["base"], Err: a.err()}},
 		Resolved{Tail: tail, SendErr: a.err()}, ComparingKeys{}, KeysCompared{a["different"]}, KeysNotCompared{a.err()},
 	} {
 		if reflect.TypeOf(e).Name() == name {

@@ -39,14 +39,14 @@ func (e Batched) apply(m *Machine, now time.Time) Actions {
 	return Actions{Entries: append(entries, announcement)}
 }
 
-// Passed says that the offsets before NextPosition have nothing to copy, so the position moves there. They hold only
+// Advanced says that the offsets before NextPosition have nothing to copy, so the position moves there. They hold only
 // transaction markers, aborted records or a gap.
-type Passed struct {
+type Advanced struct {
 	NextPosition int64
 	SpansGap     bool
 }
 
-func (e Passed) apply(m *Machine, now time.Time) Actions {
+func (e Advanced) apply(m *Machine, now time.Time) Actions {
 	m.endOutage()
 	var entries []state.Entry
 	if e.SpansGap {
