@@ -3,7 +3,6 @@ package cli
 import (
 	"context"
 	"fmt"
-	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -22,14 +21,16 @@ func migrateAccept(o *migrateOptions) *cobra.Command {
 		Example: "  kafka-gateway migrate accept --to replica:9092",
 		RunE: func(c *cobra.Command, _ []string) error {
 			return o.do(c, "accepting", func(ctx context.Context, m *migrate.Migration, d display) (result, error) {
+				// Accept returns the partition in which the loss was last found, which the output names.
 				partition, err := m.Accept(ctx)
 				if err != nil {
 					return nil, err
 				}
 				if partition == "" {
 					d.say("no change is waiting")
+					return migrateDone{"accepted", []string{}}, nil // not nil, which JSON would show as null
 				}
-				return migrateDone{"accepted", append([]string{}, strings.Fields(partition)...)}, nil
+				return migrateDone{"accepted", []string{partition}}, nil
 			})
 		},
 	}

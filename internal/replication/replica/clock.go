@@ -10,8 +10,12 @@ import (
 	"github.com/iggykafka/gateway/internal/replication/engine/state"
 )
 
-// This file erases stored times that come from a clock that was ahead, because they would look true once the clock has
-// reached them. A run overwrites them in its next review, but makes none while the source is unreachable.
+// The state says up to which time each mirror has the source's records and commits, and promote tells the operator from
+// that how much a failover loses. Say that a clock which is an hour ahead stores 11:00 at 10:00, and that the source then
+// fails. Until 11:00 that time is visibly wrong. Afterwards it looks true, and hides an hour of lag.
+//
+// A run overwrites such times in its next review, but makes none while the source is unreachable. So this file erases
+// them, which makes the lag unknown.
 
 // isDueForErasure reports whether a time is between five minutes and a day ahead of the wall clock.
 //
@@ -40,6 +44,8 @@ func eraseFutureTimes(ctx context.Context, p *pair.Pair) error {
 	if len(entries) == 0 || !s.Claim.ByGateway() {
 		return nil
 	}
+	// Only the holder of the latest claim may append, and this attempt has started no run that would have stored one. So it
+	// repeats the last claim. That fails if a command has taken over since the state was read.
 	if err := p.StateLog.ClaimForGateway(ctx, s.Claim, s.Generation()); err != nil {
 		return err
 	}

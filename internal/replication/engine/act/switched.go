@@ -38,7 +38,11 @@ func hasSwitched(group *observe.Group, topic *observe.Topic) bool {
 func addGroupsGoneFromSource(switched map[string][]string, snapshot *observe.Snapshot) {
 	for _, commit := range snapshot.CommitComparison.Value.Pairs {
 		onlyOnTarget := commit.Source == nil
-		if !onlyOnTarget || groupIsIdle(commit.Target) {
+		if !onlyOnTarget {
+			continue
+		}
+		// A commit counts as copied exactly if its group is not active on the target. Such a group has not switched.
+		if commit.Target.CountsAsCopied {
 			continue
 		}
 		group, topic := commit.Target.Group, commit.Target.Partition.Topic
@@ -48,6 +52,3 @@ func addGroupsGoneFromSource(switched map[string][]string, snapshot *observe.Sna
 		}
 	}
 }
-
-// groupIsIdle reports whether the group of a commit on the target is not in use there.
-func groupIsIdle(commit *observe.Commit) bool { return commit.CountsAsCopied }

@@ -30,11 +30,13 @@ const (
 // Reading a snapshot takes from BeganAt to EndedAt. So a topic that is unchanged in two snapshots is known to be quiet
 // only from the end of the first to the beginning of the second.
 type activity struct {
-	// endSum is the sum of the topic's log end offsets on the source. It was the same from quietSince until checkedAt.
-	// After it has changed, checkedAt is zero until the next snapshot.
-	endSum                int64
-	quietSince, checkedAt time.Time
-	// growthCount is how often endSum has changed, and longestQuiet the longest time between two changes.
+	started bool  // it is based on at least one snapshot
+	endSum  int64 // the sum of the topic's log end offsets on the source
+	// quietSince is the end of the first snapshot that had this endSum. quietFor is the time from then until the latest
+	// snapshot began, or zero if there has been no later one.
+	quietSince time.Time
+	quietFor   time.Duration
+	// growthCount is how often endSum has changed, and longestQuiet the longest quietFor that such a change has ended.
 	growthCount  int
 	longestQuiet time.Duration
 }
@@ -59,10 +61,9 @@ func (a *assessor) checkProducersQuiet(topic *observe.Topic, verdict *Topic) {
 	}
 	verdict.activity = verdict.activity.after(a.Snapshot, endSum)
 	needed, why := rule.neededQuiet(topic.Name, verdict.activity)
-	quietFor := a.Snapshot.BeganAt.Sub(verdict.activity.quietSince)
 	// The finish command always waits for rule.Min between two snapshots, and does not finish a topic that has grown
 	// between them. So only a longer quiet time has to be checked here.
-	if needed > rule.Min && quietFor < needed {
+	if needed > rule.Min && verdict.activity.quietFor < needed {
 		verdict.add(MaybePausing, silent, "%s, so it must be quiet for %v", why, needed)
 	}
 }
@@ -70,13 +71,15 @@ func (a *assessor) checkProducersQuiet(topic *observe.Topic, verdict *Topic) {
 // after returns the new activity, given a snapshot in which the topic's log end offsets add up to endSum.
 func (last activity) after(snapshot *observe.Snapshot, endSum int64) activity {
 	switch {
-	case last.quietSince.IsZero(): // the first snapshot
-		return activity{endSum: endSum, quietSince: snapshot.EndedAt, checkedAt: snapshot.BeganAt}
-	case endSum != last.endSum: // if it changed in the last snapshot too, checkedAt is zero, and longestQuiet stays
-		return activity{endSum: endSum, quietSince: snapshot.EndedAt, growthCount: last.growthCount + 1,
-			longestQuiet: max(last.longestQuiet, last.checkedAt.Sub(last.quietSince))}
+	case !last.started:
+		return activity{started: true, endSum: endSum, quietSince: snapshot.EndedAt}
+	case endSum != last.endSum:
+		return activity{
+			started: true, endSum: endSum, quietSince: snapshot.EndedAt,
+			growthCount: last.growthCount + 1, longestQuiet: max(last.longestQuiet, last.quietFor),
+		}
 	}
-	last.checkedAt = snapshot.BeganAt
+	last.quietFor = snapshot.BeganAt.Sub(last.quietSince)
 	return last
 }
 

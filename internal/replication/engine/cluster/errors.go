@@ -121,9 +121,9 @@ type refusal struct {
 func (r refusal) Error() string { return protocol.ErrorName(r.code) + ": " + r.message }
 func (r refusal) Unwrap() error { return r.code }
 
-// UnlessFull returns err as it is, unless it reports a full disk. It then makes the error permanent, because a replica
-// that waited for space could not go on to free any.
-func UnlessFull(err error) error {
+// PermanentIfFull returns err as it is, unless it reports a full disk. It then makes the error permanent, because a
+// replica that waited for space could not go on to free any.
+func PermanentIfFull(err error) error {
 	if errors.Is(err, kerr.KafkaStorageError) {
 		return errors.New("the disk is full or has failed: " + err.Error())
 	}

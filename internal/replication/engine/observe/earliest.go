@@ -11,9 +11,12 @@ import (
 
 // This file handles groups that were reset to the start of a partition by a commit of -2, cluster.Earliest.
 
-// resolveEarliest replaces each such commit of the source with the offset that it stands for, which a run can translate
-// and compare. Without a copied commit, the group could begin at the log end on the target. Such a commit on the target
-// is dropped, and so counts as no commit.
+// resolveEarliest removes the -2 from the commits of both sides, because a run can only translate and compare real offsets.
+//
+// On the source, it becomes the offset that it stands for, which a run then copies. If it were left out, the group would
+// have no commit on the target, and could begin at the log end there.
+//
+// On the target, it is dropped. The group then counts as having no commit in that partition, so a run may copy one.
 func (o groupOffsets) resolveEarliest(snapshot *Snapshot) {
 	isEarliest := func(commit kadm.OffsetResponse) bool { return commit.At == cluster.Earliest }
 	for _, offsets := range o.target {
@@ -40,7 +43,8 @@ func earliestOffset(snapshot *Snapshot, group string, name cluster.Partition) (i
 		return noOffset, fmt.Errorf("it is reset to the start of %s, which is unknown: %w", name, cluster.ErrAgain)
 	}
 	start := partition.SourceBounds.Value.Start
-	// Retention keeps moving the log start after a promotion, which must not look like a new commit on the source.
+	// Say that a run has copied the -2 as 100, the topic is promoted, and retention then moves the source's log start to
+	// 150. The group has done nothing, but 150 would look like a new commit that the target lacks. So the result stays 100.
 	if stored := partition.Stored(); stored != nil && partition.Topic.Promoted() && stored.HasCopiedCommit(group) {
 		return min(start, stored.LastCopiedCommit(group)), nil
 	}

@@ -87,6 +87,17 @@ type tailRules struct {
 
 // judge takes the verdict so far and the source's next record, and returns the new verdict. It neither modifies nor
 // retains its arguments.
+//
+// Say that the copied records 7, 8 and 9 have the keys a, b and b, and that compactedBelow is 10:
+//
+//	the source's record  missing  lastMatchOffset
+//	none yet             7, 8, 9  noOffset
+//	7, the same          8, 9     7
+//	9, the same          none     9
+//
+// Record 9 also explains why the source lacks 8: it has the same key, and 8 lies below compactedBelow. If compactedBelow
+// were 0, record 8 would stay missing. The caller would then see from lastMatchOffset that the source has a copied record
+// after the missing one, so that its log was not cut off there.
 func (rules tailRules) judge(verdict tailVerdict, source fingerprint) tailVerdict {
 	i := slices.IndexFunc(verdict.missing, func(f fingerprint) bool { return f.offset == source.offset })
 	wasCopied := i >= 0

@@ -105,7 +105,7 @@ func (p *Profile) Validate(ctx context.Context, name string, partitions int, c c
 	if err != nil {
 		return kadm.CreateTopicResponse{}, err
 	}
-	return created[name], cluster.UnlessFull(cluster.Explained(created[name].Err, created[name].ErrMessage))
+	return created[name], cluster.PermanentIfFull(cluster.Explained(created[name].Err, created[name].ErrMessage))
 }
 
 // refuses returns why the target does not accept a config, or nil. It finds out by validating a topic with only that

@@ -1,5 +1,6 @@
 // Package provision gives the target topics, configs, ACLs, quotas and users like the source's. A mirror is a target
 // topic that keeps the source's offsets. To finish a topic, or to promote a mirror, is to open it to producers.
+// The package also creates the state topic, in which runs store their progress on the target.
 //
 // These invariants hold:
 //
@@ -7,7 +8,9 @@
 //  2. A change of a mirror names its source, so that the target refuses it after a promotion.
 //  3. A topic accepts what its source accepts. It gets the source's overrides, and the source's
 //     defaults where the target's differ. That includes limits that an older source has no config for.
-//  4. Only [Target.Apply] removes anything, and the target never allows what both it and the source denied.
+//  4. Only [Target.Apply] removes anything.
+//  5. ACLs change one by one. If the target denied a request before the changes, and the source denies it too, the
+//     target does not allow it in between.
 package provision
 
 import (
@@ -39,7 +42,7 @@ func (t Target) CreateTopic(ctx context.Context, name string, partitions int, c 
 			return err
 		}
 		created = responses[name].Err == nil
-		return cluster.UnlessFull(cluster.Explained(responses[name].Err, responses[name].ErrMessage))
+		return cluster.PermanentIfFull(cluster.Explained(responses[name].Err, responses[name].ErrMessage))
 	})
 	return created, err
 }
@@ -59,7 +62,7 @@ func (t Target) GrowTopic(ctx context.Context, name, source string, partitions i
 				return err
 			}
 		}
-		return cluster.UnlessFull(cluster.ResponseError(grown.Topics[0].ErrorCode, grown.Topics[0].ErrorMessage))
+		return cluster.PermanentIfFull(cluster.ResponseError(grown.Topics[0].ErrorCode, grown.Topics[0].ErrorMessage))
 	})
 }
 
@@ -94,11 +97,12 @@ func (t Target) AwaitTopics(ctx context.Context, partitions map[string]int) (tar
 	return target, err
 }
 
-// StateConfigs returns the configs of the state topic.
+// StateConfigs returns the configs of the state topic, whose records must never expire.
 func (t Target) StateConfigs() cluster.Configs {
 	c := cluster.Configs{cleanupPolicy: "delete", "retention.ms": "-1", "retention.bytes": "-1"}
 	if t.Pair.SameOffsets() {
-		// A snapshot is one record, and the space before it is freed in whole segments.
+		// With mirrors, a run now and then stores the whole state in one large record, and deletes the records before
+		// it. That frees only whole segments, so their size is limited.
 		c[MaxMessageBytes], c["segment.bytes"] = permissiveConfigs[MaxMessageBytes], strconv.Itoa(128<<20)
 		c["flush.messages"] = "1" // promote needs the state after a power failure of both sides
 	}

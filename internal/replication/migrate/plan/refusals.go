@@ -58,7 +58,7 @@ func (p *planner) topicRefusal(ctx context.Context, t *observe.Topic, configs cl
 	}
 	grown, err := p.Target.Admin.ValidateUpdatePartitions(ctx, partitions, t.Name)
 	if err = cmp.Or(err, cluster.Explained(grown[t.Name].Err, grown[t.Name].ErrMessage)); err != nil {
-		return fmt.Errorf("partitions cannot be added: %w", cluster.UnlessFull(err))
+		return fmt.Errorf("partitions cannot be added: %w", cluster.PermanentIfFull(err))
 	}
 	return nil
 }

@@ -50,7 +50,7 @@ var ErrIncomplete = errors.New("not everything was saved, so do not empty the so
 type saver struct {
 	observe.Comparer
 	write    Writer
-	tails    map[*observe.Partition]*observe.Tail // the results of compareTails
+	tails    map[*observe.Partition]*observe.Tail // the results of compareTails, without the partitions that it leaves out
 	findings assess.Findings
 	profile  *provision.Profile // nil until a topic is created
 	records  int64              // how many records of the current topic were saved
@@ -147,8 +147,11 @@ func (s *saver) topic(ctx context.Context, t *observe.Topic) error {
 	return nil
 }
 
-// partition saves the records after the end of the copy. Unless the copy is known to match the source's log, it first
-// saves the earlier records that the target lacks.
+// partition saves the records of one partition. Which ones depends on its copy:
+//
+//	there is none                         all records
+//	it is known to end like the source    those after its end
+//	any other                             the earlier ones that the target lacks, and then those after its end
 func (s *saver) partition(ctx context.Context, p *observe.Partition) error {
 	if !isListed(p) {
 		return fmt.Errorf("its offsets cannot be listed: %w", cmp.Or(p.SourceBounds.Err, p.TargetBounds.Err, cluster.ErrNoTopic))
@@ -165,22 +168,36 @@ func (s *saver) partition(ctx context.Context, p *observe.Partition) error {
 		return s.failed == nil
 	}
 	if copied := p.Stored(); copied != nil {
-		match, compared := s.tails[p]
-		switch {
-		case compared && match.Err != nil:
-			return match.Err
-		case !compared || match.StopCause != nil || match.Inconclusive || copied.StopReason != "":
+		endsAlike, err := s.copyEndsLikeSource(p)
+		if err != nil {
+			return err
+		}
+		if !endsAlike {
 			s.findings.Add(assess.Warning, p.Name.String(), "the copy does not end as the source's log does there, so all records were compared; those that the target has deleted are saved too")
 			both := observe.CopiedRange{Source: p.SourceRef(), Target: p.TargetRef(), TargetEnd: min(copied.TargetEnd, bounds.End)}
 			if err := s.VisitMissingRecords(ctx, both, from, bounds, save); err != nil {
 				return err
 			}
-		case from > copied.TargetEnd:
+		} else if from > copied.TargetEnd {
 			s.findings.Add(assess.Warning, p.Name.String(), "the source has deleted the offsets %d to %d, which were not copied", copied.TargetEnd, from-1)
 		}
 		from = max(from, copied.TargetEnd)
 	}
 	return s.Source.ScanCommitted(ctx, cluster.Read{Ref: p.SourceRef(), Offset: from}, bounds.End, bounds, save)
+}
+
+// copyEndsLikeSource reports whether the source is known to have the last records of a partition's copy.
+func (s *saver) copyEndsLikeSource(p *observe.Partition) (bool, error) {
+	tail, compared := s.tails[p]
+	if !compared { // a match would have proved nothing
+		return false, nil
+	}
+	if tail.Err != nil {
+		return false, tail.Err
+	}
+	matchesNow := tail.StopCause == nil && !tail.Inconclusive
+	runHasFoundLoss := p.Stored().StopReason != ""
+	return matchesNow && !runHasFoundLoss, nil
 }
 
 // detail returns the Detail of the topic that was just saved. It either warns against appending the saved records on
@@ -211,24 +228,33 @@ func (s *saver) makeAppendable(ctx context.Context, p *pair.Pair, snapshot *obse
 	case t.Target.Present():
 		return fmt.Sprintf("it had %d partitions; add them on the target, or produce with --partition-by-key", partitions)
 	}
-	target, err := provision.Target{Pair: p}, t.SourceConfigs.Err
-	if !p.State().Ended() && !p.AllPromoted(snapshot.TargetMetadata) {
-		err = errors.New("the replica has not been promoted")
-	}
-	if err == nil && s.profile == nil {
-		s.profile, err = target.Profile(ctx, snapshot.TargetMetadata)
-	}
-	var configs provision.TopicConfigs
-	if err == nil {
-		configs, err = s.profile.ConfigsFor(ctx, t, &s.findings)
-	}
-	if err == nil {
-		_, err = target.CreateTopic(ctx, t.Name, partitions, configs.Final)
-	}
-	if err != nil {
+	if err := s.createOnTarget(ctx, p, snapshot, t); err != nil {
 		return fmt.Sprintf("create it on the target with --partitions %d, because save cannot: %v", partitions, err)
 	}
 	return "the target lacked it, so it was created there with the source's partitions and configs"
+}
+
+// createOnTarget creates a topic with the source's partitions and configs, if the target has been promoted.
+func (s *saver) createOnTarget(ctx context.Context, p *pair.Pair, snapshot *observe.Snapshot, t *observe.Topic) (err error) {
+	if !p.State().Ended() && !p.AllPromoted(snapshot.TargetMetadata) {
+		return errors.New("the replica has not been promoted")
+	}
+	if t.SourceConfigs.Err != nil {
+		return t.SourceConfigs.Err
+	}
+	target := provision.Target{Pair: p}
+	if s.profile == nil {
+		s.profile, err = target.Profile(ctx, snapshot.TargetMetadata)
+		if err != nil {
+			return err
+		}
+	}
+	configs, err := s.profile.ConfigsFor(ctx, t, &s.findings)
+	if err != nil {
+		return err
+	}
+	_, err = target.CreateTopic(ctx, t.Name, len(t.Partitions), configs.Final)
+	return err
 }
 
 // reportWrites finds the partitions that have received records while they were saved, and those for which that cannot

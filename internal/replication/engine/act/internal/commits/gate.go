@@ -25,11 +25,14 @@ import (
 //
 // Some applications, such as Kafka Connect, store how far they have come in records of a topic. These checkpoints wait
 // at the gate too: the job that copies such a partition gets no further than the gate has released.
+//
+// So each reading of the source is first held, and then released. Only one is held at a time.
 type gate struct {
 	held     reading       // waits until the mirrors have reached mark
-	mark     *observe.Mark // nil if nothing waits
-	released reading       // the latest reading that has been released, and so may be copied
-	// unreached has the released commits of groups that read checkpoints, until those checkpoints have been copied too.
+	mark     *observe.Mark // nil if nothing waits, and held is then meaningless
+	released reading       // the latest reading that may be copied
+	// Checkpoints are copied only after their release. So if a group reads a topic of checkpoints, its released commit can
+	// lie beyond the mirror's end. unreached keeps such a commit until the mirror has caught up with it.
 	unreached unreachedCommits
 }
 
@@ -38,8 +41,9 @@ type reading struct {
 	offsets        map[observe.GroupPartition]kadm.Offset
 	checkpointEnds map[*copier.Job]int64 // the last stable offset of each partition with checkpoints
 	allGroupsKnown bool                  // every group could be read
-	// asOf says how recent the reading is. It is when the snapshot began, because a topic that was created later is
-	// missing. If some group could not be read, it stays at the asOf of the reading that has been released.
+	// asOf is a time up to which the reading has all of the source's commits. That is when its snapshot began, because the
+	// snapshot lacks any topic that was created later. A reading that lacks some group proves no new time, so it gets the
+	// asOf of the last released reading.
 	asOf time.Time
 }
 
@@ -55,7 +59,7 @@ func (g *gate) admit(ctx context.Context, observer *observe.Observer, snapshot *
 		return nil
 	}
 	g.held = g.read(snapshot, jobs)
-	if g.held.hasSameOffsets(g.released) { // they have been released before, and so need no new mark
+	if g.held.hasSameOffsets(g.released) { // these offsets need no new mark, and releasing them again updates asOf
 		g.released = g.held
 		return nil
 	}

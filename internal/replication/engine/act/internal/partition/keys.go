@@ -8,30 +8,40 @@ import (
 )
 
 // This file decides when the keys of both sides must be compared, and stores the result. If compaction removes a
-// tombstone before it is copied, the target keeps a key that the source has deleted. A machine that cannot rule this
-// out stores that its keys are unknown, and the run's status then does not call the partition safe. Package keys later
-// compares the latest value of each key in the background. If any differ, the keys are stale. Otherwise they are known
-// again.
+// tombstone before it is copied, the target keeps a key that the source has deleted. Package keys finds such keys: it
+// compares the latest value of each key in the background, while the copying goes on.
 //
-// The copying goes on meanwhile. Say that a comparison covers the offsets below 100, and that the machine requests
-// another for a gap at 120 before the first has ended. The first is then outdated: equal keys say nothing of the second
-// gap. So the keys stay unknown, and another comparison follows.
+// The state topic has one of three results for a partition, which outlives the run:
+//
+//	known    nothing suggests that the sides differ, so no comparison is due
+//	unknown  a tombstone may have been missed, so the partition does not count as safe, and a comparison is due
+//	stale    a comparison has found a difference; each run compares once more, because new records may have repaired it
 
 // keyComparison is what one run knows of its comparisons.
 type keyComparison struct {
+	phase comparisonPhase
 	// waitsForOffset is the source's last stable offset at the latest request, and so lies beyond the gap.
 	waitsForOffset int64
-	running        bool
-	outdated       bool // a new request has come since the latest comparison began
-	completedOnce  bool
+	completedOnce  bool // this run has had a result
 }
+
+type comparisonPhase int
+
+const (
+	notComparing comparisonPhase = iota
+	comparing
+	// Say that a comparison covers the offsets below 100, and that the machine requests another for a gap at 120 before
+	// the first has ended. The first is then outdated: equal keys say nothing of the second gap. So the keys stay
+	// unknown, and another comparison follows.
+	comparingOutdated
+)
 
 // requestKeyComparison asks for a comparison that covers the source's records below lastStable. It returns the entry
 // that marks the keys as unknown, unless they are unknown or stale already.
 func (m *Machine) requestKeyComparison(lastStable int64) []state.Entry {
 	m.keys.waitsForOffset = lastStable
-	if m.keys.running {
-		m.keys.outdated = true
+	if m.keys.phase == comparing {
+		m.keys.phase = comparingOutdated
 	}
 	if m.Stored.HasStaleKeys || m.Stored.KeysUnknown() {
 		return nil
@@ -43,19 +53,18 @@ func (m *Machine) requestKeyComparison(lastStable int64) []state.Entry {
 func (m *Machine) keysUnknownEntry() state.Entry { return &state.KeyStatus{Partition: m.Name()} }
 
 // KeyComparisonDue reports whether a comparison should begin now. So that a single one covers all gaps, it waits until
-// the machine has reached the source offset that the run has set as its goal, or an open transaction before that.
+// the machine has reached its aim, or an open transaction before that.
 //
-// following is true if the run goes on beyond that goal. Say that the goal was 100, and that the machine meets a gap at
+// following is true if the run goes on beyond the aim. Say that the aim was 100, and that the machine meets a gap at
 // 120 while the source's last stable offset is 500. The comparison then waits for the position 500.
 func (m *Machine) KeyComparisonDue(following bool) bool {
 	if following && m.position() < m.keys.waitsForOffset {
 		return false
 	}
 	caughtUp := m.CheckedAndRunning() && m.position() >= m.ReadableAim()
-	if !caughtUp || m.keys.running {
+	if !caughtUp || m.keys.phase != notComparing {
 		return false
 	}
-	// Each run compares stale keys once, because new records for those keys may have made both sides equal again.
 	staleKeysNeedRecheck := m.Stored.HasStaleKeys && !m.keys.completedOnce
 	return m.Stored.KeysUnknown() || staleKeysNeedRecheck
 }
@@ -65,8 +74,7 @@ func (m *Machine) KeyComparisonDue(following bool) bool {
 type ComparingKeys struct{}
 
 func (ComparingKeys) apply(m *Machine, _ time.Time) Actions {
-	m.keys.running = true
-	m.keys.outdated = false
+	m.keys.phase = comparing
 	return Actions{}
 }
 
@@ -78,12 +86,12 @@ func (e KeysCompared) apply(m *Machine, now time.Time) Actions {
 	switch {
 	case e.DifferentCount > 0:
 		result = &state.Stale{Partition: m.Name()}
-	case m.keys.outdated:
+	case m.keys.phase == comparingOutdated:
 		result = m.keysUnknownEntry()
 	default:
 		result = &state.KeyStatus{Partition: m.Name(), KnownAtMs: now.UnixMilli()}
 	}
-	m.keys.running = false
+	m.keys.phase = notComparing
 	m.keys.completedOnce = true
 	return Actions{Entries: []state.Entry{result}}
 }
@@ -93,7 +101,7 @@ func (e KeysCompared) apply(m *Machine, now time.Time) Actions {
 type KeysNotCompared struct{ Err error }
 
 func (e KeysNotCompared) apply(m *Machine, now time.Time) Actions {
-	m.keys.running = false
+	m.keys.phase = notComparing
 	if e.Err == nil {
 		return Actions{}
 	}

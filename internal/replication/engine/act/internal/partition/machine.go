@@ -20,6 +20,15 @@ type Config struct {
 }
 
 // Machine is the state machine that copies one partition. Only Step changes it, and one goroutine at a time may use it.
+//
+// Its [State] is not a field, but follows from four conditions that change independently. The first that applies decides:
+//
+//	condition        set by                                    state
+//	lost tail        a check, for good (check.go)              Abandoned
+//	stopErr          a permanent error or a long outage        Stopped
+//	sourceChecked    a check (check.go), until a doubt arises  Copying, or HeldBack (checkpoints.go)
+//	reconciled       the target's tail (reconcile.go)          Unchecked
+//	none of these                                              Unreconciled
 type Machine struct {
 	Config
 
@@ -56,6 +65,10 @@ const (
 
 // New returns the machine of a partition. It aims at the log end offset that the source has now. content says
 // whether the records are an application's checkpoints.
+//
+// If nothing has been copied yet, the source needs no check, so the machine starts as Copying even if it is not
+// reconciled. The host must therefore send TargetListed, and read the tail if asked, before the first fetch. Each review
+// does that for all its machines. If the tail cannot be read, the machine becomes Unreconciled.
 func New(now time.Time, config Config, source cluster.Bounds, content Content) *Machine {
 	m := &Machine{
 		Config:        config,
