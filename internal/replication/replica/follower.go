@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 	"sync/atomic"
 	"time"
 
@@ -248,12 +247,9 @@ func without(all, dropped []assess.Finding) []assess.Finding {
 	return slices.DeleteFunc(slices.Clone(all), func(found assess.Finding) bool { return slices.Contains(dropped, found) })
 }
 
-// flagsAsKeys rewrites the remedies that the engine has worded for the command line.
-var flagsAsKeys = strings.NewReplacer("--skip-", "replica.skip_", "--exclude-", "replica.exclude_", "--groups", "replica.groups")
-
 // logFinding logs even an error as a warning, because the gateway itself works.
 func (f *follower) logFinding(found assess.Finding) {
-	f.log.Warn(found.Subject+": "+flagsAsKeys.Replace(found.Message), zap.String("severity", string(found.Severity)))
+	f.log.Warn(found.Subject+": "+withKeysForFlags(found.Message), zap.String("severity", string(found.Severity)))
 }
 
 // noteOutage stores a temporary error that has lasted, for the status, and logs it now and then.

@@ -122,7 +122,7 @@ func findingsAsProblems(v *assess.Verdict) (problems []replicastatus.Problem) {
 	}
 	for _, found := range v.Findings {
 		problems = append(problems, replicastatus.Problem{
-			Error: found.Severity == assess.Error, Subject: found.Subject, Message: flagsAsKeys.Replace(found.Message),
+			Error: found.Severity == assess.Error, Subject: found.Subject, Message: withKeysForFlags(found.Message),
 			Sensitive: sensitive(found.Subject), Difference: isDifference[found],
 		})
 	}
