@@ -7,13 +7,12 @@ package replicastatus
 
 import (
 	"context"
-	"encoding/json"
+	"errors"
 	"fmt"
 	"slices"
 	"time"
 
 	"github.com/dustin/go-humanize/english"
-	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/iggykafka/gateway/internal/protocol"
@@ -127,33 +126,24 @@ func (s *Status) Redact() {
 	}
 }
 
-// tag is the tagged field that asks for the status, and that has it in the response. Kafka numbers its own from 0.
-const tag = 20000
+// field asks for the status, and has it in the response. Kafka numbers its own tagged fields from 0. The query is never
+// decoded, because some releases send one that is not JSON.
+const field protocol.JSONField[struct{}, *Status] = 20000
 
 // Asked reports whether a request comes from [Ask].
-func Asked(req *kmsg.DescribeClusterRequest) bool {
-	_, found := protocol.TaggedField(&req.UnknownTags, tag)
-	return found
-}
+func Asked(req *kmsg.DescribeClusterRequest) bool { return field.Asked(req) }
 
 // AddTo puts the status into the response to such a request.
 func (s *Status) AddTo(resp *kmsg.DescribeClusterResponse) error {
-	value, err := json.Marshal(s)
-	resp.UnknownTags.Set(tag, value)
+	_, err := field.Answer(resp, s)
 	return err
 }
 
 // Ask returns the status of a cluster, or nil if it has no replica.source.
-func Ask(ctx context.Context, cluster kmsg.Requestor) (s *Status, err error) {
-	req := kmsg.NewPtrDescribeClusterRequest()
-	req.UnknownTags.Set(tag, []byte{0})
-	resp, err := req.RequestWith(ctx, cluster)
-	if err != nil {
-		return nil, err
+func Ask(ctx context.Context, cluster kmsg.Requestor) (*Status, error) {
+	status, err := field.Ask(ctx, cluster, struct{}{})
+	if errors.Is(err, protocol.ErrNotAnswered) {
+		return nil, nil
 	}
-	if value, found := protocol.TaggedField(&resp.UnknownTags, tag); found {
-		err = json.Unmarshal(value, &s)
-		return s, err
-	}
-	return nil, kerr.ErrorForCode(resp.ErrorCode)
+	return status, err
 }
