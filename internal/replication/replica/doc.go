@@ -10,7 +10,7 @@
 //  1. One gateway of a deployment follows: the active one, or the controller. The state's claims
 //     fence one that has lost that role.
 //  2. The engine is an ordinary client of its own deployment, so middleware, import guards and the
-//     audit log apply. Its connections are in the process, so no authorizer and no quota applies.
+//     audit log apply. Its connections are in the process, and no authorizer or quota applies to them.
 //  3. A command goes first. The gateway claims the state only after another gateway, or after a
 //     command that has fallen silent.
 //  4. A promotion is in the state, and is never undone. The gateway then only watches its former source.

@@ -36,7 +36,7 @@ func (m mirrorKeeper) raiseLogStarts(ctx context.Context, snapshot *observe.Snap
 	imports := make([]cluster.Import, len(due))
 	for i, job := range due {
 		start := wantedLogStart(snapshot, job, outdatedCommits)
-		if slowest, isRead := slowestGroups[job.Name()]; isRead {
+		if slowest, hasActiveGroup := slowestGroups[job.Name()]; hasActiveGroup {
 			start = m.limitToGroup(start, job, slowest)
 		}
 		imports[i] = cluster.Import{

@@ -53,7 +53,7 @@ func (l *Log) StoreEnd(ctx context.Context) error {
 	return l.Append(ctx, &Problem{Subject: ReplicaEndedSubject, Message: "the replica was promoted", Retrying: true})
 }
 
-// KeepAliveInterval is the longest time between two entries of a command that works on mirrors.
+// KeepAliveInterval is how long a command that works on mirrors may go without storing an entry.
 const KeepAliveInterval = 10 * time.Second
 
 // KeepAlive stores an entry without an effect if a command has stored nothing for KeepAliveInterval. A gateway takes a

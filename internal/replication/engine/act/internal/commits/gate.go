@@ -29,7 +29,7 @@ import (
 // So each reading of the source is first held, and then released. Only one is held at a time.
 type gate struct {
 	held     reading       // waits until the mirrors have reached mark
-	mark     *observe.Mark // nil if nothing waits, and held is then meaningless
+	mark     *observe.Mark // nil if nothing waits
 	released reading       // the latest reading that may be copied
 	// Checkpoints are copied only after their release. So if a group reads a topic of checkpoints, its released commit can
 	// lie beyond the mirror's end. unreached keeps such a commit until the mirror has caught up with it.
