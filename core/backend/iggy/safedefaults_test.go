@@ -9,6 +9,7 @@ import (
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/backend/iggy/iggytest"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/journal"
 	"github.com/iggykafka/gateway/core/record/recordtest"
 	"github.com/iggykafka/gateway/core/topicconfig"
 	"github.com/iggykafka/gateway/internal/test/standintest"
@@ -53,8 +54,8 @@ func TestSendIsFlushedOnIggy08(t *testing.T) {
 }
 
 func TestOnlyAGatewayBehindAProxyFences(t *testing.T) {
-	t.Run("direct", func(t *testing.T) { require.Zero(t, newBox09(t).store.timedLease()) })
-	t.Run("proxied", func(t *testing.T) { require.NotZero(t, newBox09(t, iggytest.Proxied()).store.timedLease()) })
+	t.Run("direct", func(t *testing.T) { require.Equal(t, journal.Untimed, newBox09(t).store.leaseMode()) })
+	t.Run("proxied", func(t *testing.T) { require.Equal(t, journal.Timed, newBox09(t, iggytest.Proxied()).store.leaseMode()) })
 }
 
 func TestPartitionsOfANativeClientKeepTheSizeLimit(t *testing.T) {

@@ -15,30 +15,27 @@ import (
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/lease"
-	"github.com/iggykafka/gateway/internal/util/backoff"
 )
 
 const (
-	// ownerPollInterval is the time between polls of the log, while await waits for the owner.
-	ownerPollInterval = 250 * time.Millisecond
-	// logWaitAfter is how long await waits before it logs the reason.
-	logWaitAfter = time.Second
-	// disconnectedPolls is how many times in a row the server must list none of the owner's connections.
-	disconnectedPolls = 2
 	// maxRestarts limits how often acquire restarts because the generations changed.
 	maxRestarts = 20
 	// quietAttempts is how many attempts may fail before acquire logs the error. They take a few seconds.
 	quietAttempts = 12
 )
 
-// lossRemedy ends the errors that Options.AcceptLoss prevents.
-const lossRemedy = "restore Iggy's data from a backup, or start once with iggy.accept_truncation to continue without them"
-
 // errMoved means that the generations changed while they were being read.
 var errMoved = errors.New("the journal's generations keep changing")
 
-// acquirer does the work of Open: it finds the current generation, waits until its lease is free, and claims
-// it. Meanwhile the owner may start a new generation, and other gateways may claim the lease too. An attempt
+// acquirer does the work of Open. An attempt has four steps:
+//
+//  1. Find the current generation, and replay it (find.go).
+//  2. Wait until its lease is free. A single gateway gives up if the owner is alive (await.go). In the modes Standby
+//     and Controller, it follows the journal for as long as it takes (standby.go).
+//  3. Claim the lease, and check that the generation is still the current one.
+//  4. Activate the log: write what it needs before its first commit.
+//
+// Meanwhile the owner may start a new generation, and other gateways may claim the lease too. An attempt
 // that notices such a change fails, and the next one begins again from the list of generations.
 type acquirer struct {
 	opts    Options
@@ -74,7 +71,7 @@ func (a *acquirer) run(ctx context.Context) error {
 		switch {
 		case err == nil:
 			return nil
-		case a.opts.Standby && (owned || errors.Is(err, errResync)): // a standby waits for the owner for as long as it takes
+		case a.opts.Mode.standsBy() && (owned || errors.Is(err, errResync)): // a live owner is no failure for a standby
 			restarts, attempt = 0, 0
 		case owned, isFinal(err):
 			return err
@@ -87,7 +84,7 @@ func (a *acquirer) run(ctx context.Context) error {
 		if pause(ctx, attempt) != nil {
 			return unavailable(errors.Join(err, ctx.Err()))
 		}
-		if attempt >= quietAttempts { // a standby may retry such an error for ever, so only the log can show why it waits
+		if attempt >= quietAttempts { // an outage is retried until ctx ends, so only the log can show why Open waits
 			stuck.Do(func() { a.opts.Log.Warn("cannot open the gateway's journal; will retry", zap.Error(err)) })
 		}
 	}
@@ -114,16 +111,8 @@ func (a *acquirer) attempt(ctx context.Context) error {
 	}
 	a.witness.compare(l)
 	defer a.witness.remember(l)
-	if n := l.state.lost; n > 0 && !a.opts.AcceptLoss {
-		return fmt.Errorf("%w: topic %s has lost %d records that were acknowledged; committed offsets, groups, configs, users and ACLs may be out of date; %s", backend.ErrStorage, l.at.Name, n, lossRemedy)
-	}
-	lacksInitialContent := l.number() > 1 && !l.state.complete
-	// A log that ends with unreadable records, or lacks its initial content, takes no commits until it is replaced.
-	l.voidable = l.skipping || lacksInitialContent
-	l.obsolete = l.voidable || a.lessDurable[l.number()]
-	if l.skipping {
-		a.opts.Log.Warn("the gateway's journal ends with records that the Iggy server cannot return; if they were acknowledged, the last changes to committed offsets, groups, configs, users or ACLs are lost",
-			zap.String("topic", l.at.Name), zap.Uint64("from", l.hole), zap.Uint64("records", l.next-l.hole))
+	if err := a.assess(l); err != nil {
+		return err
 	}
 	if err := a.takeOver(ctx, l); err != nil {
 		return err
@@ -139,11 +128,7 @@ func (a *acquirer) attempt(ctx context.Context) error {
 func (a *acquirer) takeOver(ctx context.Context, l *topicLog) error {
 	lost := l.state.lost
 	for !l.state.owns(a.holder.id) {
-		wait := a.await
-		if a.opts.Standby {
-			wait = a.standBy
-		}
-		if err := wait(ctx, l); err != nil {
+		if err := a.waitForLease(ctx, l); err != nil {
 			return err
 		}
 		if l.state.lost != lost {
@@ -152,23 +137,42 @@ func (a *acquirer) takeOver(ctx context.Context, l *topicLog) error {
 		if err := a.admit(l.state, uuid.Nil); err != nil {
 			return err
 		}
-		a.claimed = l
-		a.holder.inherited = max(a.holder.inherited, l.state.version)
 		began := time.Now()
-		if err := a.holder.claim(ctx, l); err != nil {
-			if a.opts.PeerAddress != "" && errors.As(err, new(*OwnedError)) {
-				// Another active gateway has claimed first, and is the controller. This gateway has to renew its
-				// own lease with that one soon, so it goes on following the log instead of replaying it.
-				a.noteOwner(l.state, began)
-				if l.skips == 0 {
-					continue
-				}
+		err := a.claim(ctx, l, began)
+		if a.opts.Mode == Controller && errors.As(err, new(*OwnedError)) {
+			// Another active gateway has claimed first, and is the controller. This gateway has to renew its own
+			// lease with that one soon, so it goes on following the log instead of replaying it. Only if it has
+			// skipped unreadable offsets may its content be incomplete, so that it needs the replay.
+			a.noteOwner(l.state, began)
+			if l.skips == 0 {
+				continue
 			}
+		}
+		if err != nil {
 			return err
 		}
-		a.holder.held.Grant(began)
-		a.opts.Follower.claimed(l.state.content, began)
 	}
+	return nil
+}
+
+// waitForLease returns nil when this gateway may claim the log.
+func (a *acquirer) waitForLease(ctx context.Context, l *topicLog) error {
+	if a.opts.Mode.standsBy() {
+		return a.standBy(ctx, l)
+	}
+	return a.await(ctx, l)
+}
+
+// claim writes a claim. If that is valid, the lease counts from began. The error is *OwnedError if another gateway
+// has written first.
+func (a *acquirer) claim(ctx context.Context, l *topicLog, began time.Time) error {
+	a.claimed = l
+	a.holder.earlierVersion = max(a.holder.earlierVersion, l.state.version)
+	if err := a.holder.claim(ctx, l); err != nil {
+		return err
+	}
+	a.holder.held.Grant(began)
+	a.opts.Follower.claimed(l.state.content, began)
 	return nil
 }
 
@@ -180,13 +184,7 @@ func (a *acquirer) activate(ctx context.Context, l *topicLog) error {
 			return err
 		}
 	}
-	// The claim may be from an earlier attempt, and so may be old. But while writes are slow, a renewal would
-	// delay the start, during which the other active gateways cannot renew their leases. If the claim is
-	// recent, the first commit then serves as the renewal.
-	writesAreSlow := a.holder.pace.slowWrite(time.Now()) != 0
-	claimIsRecent := a.holder.held.GrantedWithin(a.opts.LeaseTime / 4)
-	leaveToFirstCommit := writesAreSlow && claimIsRecent
-	if a.opts.LeaseTime > 0 && !leaveToFirstCommit {
+	if a.opts.Mode.timed() && !a.renewalCanWait() {
 		entries := append(a.holder.propose(l), a.holder.renewEntry(ctx))
 		if err := a.holder.grant(ctx, l, entries...); err != nil {
 			return err
@@ -195,6 +193,15 @@ func (a *acquirer) activate(ctx context.Context, l *topicLog) error {
 	}
 	a.holder.wrote = time.Now()
 	return nil
+}
+
+// renewalCanWait reports whether the first commit may serve as the first renewal of a timed lease. Open normally
+// renews the lease itself, because the claim may be from an earlier attempt, and so may be old. But a slow write would
+// delay the start, during which the other active gateways cannot renew their leases.
+func (a *acquirer) renewalCanWait() bool {
+	writesAreSlow := a.holder.pace.slowWrite(time.Now()) != 0
+	claimIsRecent := a.holder.held.GrantedWithin(a.opts.LeaseTime / 4)
+	return writesAreSlow && claimIsRecent
 }
 
 // releaseClaim releases the lease if a failed acquire has claimed it. Otherwise the next
@@ -215,158 +222,6 @@ func (a *acquirer) releaseClaim(ctx context.Context) {
 	if a.claimed.state.owns(a.holder.id) {
 		a.holder.release(ctx, a.claimed)
 	}
-}
-
-// find returns the log of the newest marked generation or, if that is sealed, of
-// its successor.
-func (a *acquirer) find(ctx context.Context) (*topicLog, error) {
-	found, err := a.stream.list(ctx)
-	if err != nil {
-		return nil, err
-	}
-	var numbers []uint64
-	a.lessDurable = map[uint64]bool{}
-	for _, g := range found {
-		numbers = append(numbers, g.number)
-		a.lessDurable[g.number] = a.stream.lessDurable(g)
-	}
-	for _, n := range numbers {
-		l, err := a.replay(ctx, n)
-		if err != nil {
-			return nil, err
-		}
-		if l.state.marked {
-			return a.followSeals(ctx, l)
-		}
-		// The only generation is the first, and has no valid record: it is new, or has lost everything.
-		if n == 1 && len(numbers) == 1 && l.state.last == none {
-			if err := l.checkUnused(); err != nil && !a.opts.AcceptLoss {
-				return nil, err
-			}
-			return l, nil // created, but still empty
-		}
-	}
-	if len(numbers) > 0 {
-		return nil, fmt.Errorf("%w: stream %s has the topics %s%v and none of them is complete", backend.ErrStorage, a.opts.Stream, topicPrefix, numbers)
-	}
-	if err := a.stream.create(ctx, 1); err != nil && driver.Code(err) != ierror.TopicNameAlreadyExistsCode {
-		return nil, err
-	}
-	return a.replay(ctx, 1)
-}
-
-// followSeals returns l, or the last of its successors if l is sealed. A marked generation has an unmarked successor
-// if the owner crashed between the seal and the mark, or if the server has lost the mark.
-//
-// If the server has also lost a part of that successor's initial content, that is an error. With Options.AcceptLoss,
-// the successor gets the content of the last complete generation instead.
-func (a *acquirer) followSeals(ctx context.Context, l *topicLog) (*topicLog, error) {
-	whole := l
-	for l.state.successor > l.number() {
-		next, err := a.replay(ctx, l.state.successor)
-		if err != nil {
-			return nil, err
-		}
-		l = next
-		if l.state.complete {
-			whole = l
-		}
-	}
-	if l == whole {
-		return l, nil
-	}
-	if !a.opts.AcceptLoss {
-		return nil, fmt.Errorf("%w: topic %s was replaced by %s, which is incomplete, as after a power failure; the latest changes to committed offsets, groups, configs, users and ACLs may be lost; %s", backend.ErrStorage, whole.at.Name, l.at.Name, lossRemedy)
-	}
-	a.opts.Log.Warn("the gateway's journal is incomplete; continuing with the content of an earlier generation",
-		zap.String("topic", l.at.Name), zap.String("earlier_topic", whole.at.Name))
-	l.state.content = whole.state.content
-	l.state.version = max(l.state.version, whole.state.version)
-	return l, nil
-}
-
-// replay reads a generation from its beginning.
-func (a *acquirer) replay(ctx context.Context, number uint64) (*topicLog, error) {
-	l := a.stream.open(number)
-	l.follower = a.opts.Follower
-	if err := a.stream.awaitSaved(ctx, l, driver.FailedSend{}); err != nil {
-		return nil, err
-	}
-	if err := a.stream.sync(ctx, l); err != nil {
-		return nil, err
-	}
-	return l, l.replay(ctx, nil)
-}
-
-// await is how a gateway that is no standby waits for the lease. It returns nil once the owner has released
-// the lease, has disconnected, or has been silent until its lease expired. It returns *OwnedError if the owner writes.
-func (a *acquirer) await(ctx context.Context, l *topicLog) error {
-	s := l.state
-	start := time.Now()
-	gone := 0 // consecutive polls for which the server has listed none of the owner's connections
-	logged := false
-	// Wait while the log has an owner that has not released the lease, and may still hold it.
-	for s.last != none && !s.released && time.Since(start) < a.expiry(s.lease) {
-		// The owner of a timed lease names its connections in its terms, and may act until its grace is over.
-		addresses := s.lease.addresses
-		if t, ok := s.terms(); ok && t.Grace > 0 && time.Since(start) >= t.Grace {
-			addresses = t.Connections
-		}
-		if departed(ctx, a.stream.caps.Peers, addresses) {
-			gone++
-		} else {
-			gone = 0
-		}
-		if gone == disconnectedPolls {
-			a.opts.Log.Info("the journal's previous owner has disconnected", zap.String("host", s.lease.Host), zap.Int("pid", s.lease.PID))
-			return nil
-		}
-		if !logged && time.Since(start) >= logWaitAfter {
-			logged = true
-			a.opts.Log.Info("waiting for the journal's previous owner to disconnect or time out", zap.String("host", s.lease.Host),
-				zap.Int("pid", s.lease.PID), zap.Duration("at_most", a.expiry(s.lease)))
-		}
-		if err := backoff.Sleep(ctx, ownerPollInterval); err != nil {
-			return err
-		}
-		before := s.last
-		if err := l.catchUp(ctx, nil, false); err != nil {
-			return err
-		}
-		switch {
-		case s.successor != 0: // the owner has begun a new generation
-			return errMoved
-		case s.last != before && !s.released && !departed(ctx, a.stream.caps.Peers, s.lease.addresses):
-			// A killed owner's in-flight write does not prove that it is alive.
-			return &OwnedError{a.opts.Stream, s.lease}
-		}
-	}
-	return nil
-}
-
-// checkNewest checks, after the claim, that no generation has replaced l, and schedules all others for deletion.
-//
-// A later generation was unmarked when find read it, but its writer may have marked it since. The seal in l
-// would normally show that, but the server may have lost the seal. So it reads each later generation again.
-func (a *acquirer) checkNewest(ctx context.Context, l *topicLog) error {
-	found, err := a.stream.list(ctx)
-	if err != nil {
-		return err
-	}
-	var later []uint64
-	for ; len(found) > 0 && found[0].number > l.number(); found = found[1:] {
-		later = append(later, found[0].number)
-		other, err := a.replay(ctx, found[0].number)
-		if err != nil {
-			return err
-		}
-		if other.state.marked {
-			return errMoved
-		}
-	}
-	a.stream.garbage = later
-	a.stream.replaced.inherit(found, l.age)
-	return nil
 }
 
 // expiry returns how long an owner has to be silent before another gateway may claim its lease.

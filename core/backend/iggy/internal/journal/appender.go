@@ -51,12 +51,12 @@ func outcomeOf(err error) outcome {
 // an acknowledged record is invalid if another gateway has claimed the log first, and a send that failed may
 // have been stored. The package comment lists the cases under "Commits". An appender never repairs a log.
 type appender struct {
-	stream  *stream
-	id      uuid.UUID    // the writer of the records
-	held    *lease.Lease // is told of each sign that the server may have restarted
-	pace    *pace        // is told how long writes take
-	expired func() bool  // reports whether the gateway must stop writing
-	refused func(error)  // receives the server's errors while a write cannot be verified
+	stream       *stream
+	id           uuid.UUID    // the writer of the records
+	held         *lease.Lease // is told of each sign that the server may have restarted
+	pace         *pace        // is told how long writes take
+	endIfExpired func() bool  // is Journal.endIfExpired: true means that the gateway must stop writing
+	refused      func(error)  // receives the server's errors while a write cannot be verified
 }
 
 // append writes entries to one of our logs and returns once their outcome is
@@ -77,7 +77,7 @@ func (a *appender) append(ctx context.Context, l *topicLog, entries ...*entry) e
 		if len(left) == 0 {
 			return nil
 		}
-		if a.expired() {
+		if a.endIfExpired() {
 			return unknown(errExpired)
 		}
 		sent := len(left)

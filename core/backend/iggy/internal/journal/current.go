@@ -6,34 +6,55 @@ import (
 	"errors"
 )
 
+// An owner that has been paused, or cut off from the server, may have been replaced without knowing it. This file tells
+// callers whether they may still act as the owner. Each write to the journal renews the lease, so the answer depends
+// on the time since the last successful write began. With a lease time of 10 s and a grace of 1.25 s, it is:
+//
+//	Up to 1.125 s   Confirmed: nobody can have taken over, and Current succeeds at once. That is 0.9 graces.
+//	Up to 7.5 s     Awaitable: Current waits for the next renewal. That is six graces.
+//	Up to 9 s       The lease still lasts, but Current fails at once. That is 0.9 lease times.
+//	Later           The lease has run out, and the LeaseMode decides what follows.
+//
+// An untimed lease has no grace, so Current succeeds at once for as long as that lease lasts.
+
 // errExpired ends the journal of an owner whose lease has run out while a standby may have taken over.
 var errExpired = errors.New("the lease expired before the gateway could renew it")
 
-// Current confirms that this gateway owned the journal a moment ago. Errors are those of Commit.
-//
-// Usually the last write is so recent that no other gateway can have taken over, and Current returns
-// without a request. Otherwise, as after a pause of the process or the machine, it writes to the log
-// to find out. With Options.Standby, it instead waits for the next renewal once Options.Grace has
-// passed, and the journal is lost once the lease time has passed.
+// Current confirms that this gateway owned the journal a moment ago. It usually needs no request. Errors are those of
+// Commit.
 func (j *Journal) Current(ctx context.Context) error {
-	switch {
-	case j.opts.Standby && !j.expired(), j.opts.Grace > 0 && j.holder.held.Lasts():
-		unconfirmed := j.holder.held.Await(ctx, j.done)
-		return cmp.Or(j.Err(), unconfirmed)
-	case j.holder.held.Lasts():
+	switch j.opts.Mode {
+	case Untimed:
+		if !j.holder.held.Lasts() {
+			return j.confirmByWriting(ctx)
+		}
 		return j.Err()
+	case Timed:
+		if !j.holder.held.Lasts() {
+			return j.confirmByWriting(ctx)
+		}
+	case Standby, Controller:
+		if j.endIfExpired() {
+			return j.Err()
+		}
 	}
-	return j.submit(ctx, &commit{}, appendChanges(nil, nil)) // a commit without changes
+	unconfirmed := j.holder.held.Await(ctx, j.done) // waits for a renewal only if the grace is over
+	return cmp.Or(j.Err(), unconfirmed)
 }
 
-// Confirmed reports whether Current would return nil at once.
+// confirmByWriting makes a commit without changes, which succeeds only if no other gateway has claimed the journal.
+func (j *Journal) confirmByWriting(ctx context.Context) error {
+	return j.submit(ctx, &commit{}, appendChanges(nil, nil))
+}
+
+// Confirmed reports whether Current would return nil at once. It is for a timed lease.
 func (j *Journal) Confirmed() bool { return j.holder.held.Confirmed() && j.Err() == nil }
 
-// Awaitable reports whether Current would return nil or wait for a renewal.
+// Awaitable reports whether Current would return nil or wait for a renewal. It is for a timed lease.
 func (j *Journal) Awaitable() bool { return j.holder.held.Awaitable() && j.Err() == nil }
 
-// Lapsed returns an error if the lease has run out and the write that would renew it is still waiting
-// for the server. Current then fails at once. Lapsed sends no request.
+// Lapsed is for health checks, and sends no request. It returns an error if the lease has run out, and the write that
+// would renew it is stalled. Current then fails at once.
 func (j *Journal) Lapsed() error {
 	if j.holder.held.Lasts() {
 		return nil
@@ -41,11 +62,10 @@ func (j *Journal) Lapsed() error {
 	return j.queue.stall()
 }
 
-// expired reports whether an open journal with Options.Standby has outlived its lease, and
-// ends the journal then. An owner that cannot reach the server cannot learn of its successor,
-// so it has to assume one.
-func (j *Journal) expired() bool {
-	if !j.opts.Standby || j.holder.held.Lasts() {
+// endIfExpired ends the journal if its lease has run out while other gateways stand by, and reports whether that is
+// so. An owner that cannot reach the server cannot learn of its successor, so it has to assume one.
+func (j *Journal) endIfExpired() (expired bool) {
+	if !j.opts.Mode.standsBy() || j.holder.held.Lasts() {
 		return false
 	}
 	j.queue.lose(errExpired)

@@ -10,7 +10,8 @@
 // valid (state.go). To compact the log, the owner copies the map to a new topic. Each such topic is
 // called a generation.
 //
-// Package lease explains when a gateway may take the journal over.
+// [LeaseMode] lists the ways in which a gateway can hold the journal, and package lease explains when another one may
+// take it over.
 //
 // # Terms
 //
@@ -46,8 +47,8 @@
 //
 // # Outline
 //
-//  1. [Open] has an acquirer replay the newest authoritative generation, wait until its owner has
-//     released the journal or may be replaced, and append a claim (acquire.go). A standby keeps
+//  1. [Open] has an acquirer replay the newest authoritative generation (find.go), wait until its owner has
+//     released the journal or may be replaced (await.go), and append a claim (acquire.go). A standby keeps
 //     reading the log while it waits (standby.go), and reports it if the log shrinks (witness.go). The
 //     holder writes the claim, and later the renewals (holder.go).
 //  2. [Journal.Commit] puts its changes into the commitQueue (queue.go). [Journal.Amend] queues a
@@ -185,7 +186,7 @@
 // unless AcceptLoss is set, which continues with the old topic's content. An owner that is still running loses
 // nothing: it repairs the generation that startup would choose, so it competes with other gateways in one log.
 //
-// # The lease
+// # Untimed leases
 //
 // An untimed lease names the owner's connections, and a successor takes over as soon as those are closed. A send
 // on any other connection could therefore arrive after the takeover. So a new connection carries no sends until
@@ -205,13 +206,13 @@
 //
 // # Timed leases
 //
-// With standbys or several active gateways, on a cluster and on Iggy 0.10, the lease has a duration
+// With standbys or several active gateways, behind a proxy, on a cluster and on Iggy 0.10, the lease has a duration
 // (Options.LeaseTime) and names no connections. Package lease has its rules. The owner renews it after a fifth
 // of the duration, or a third of its usual grace, also between the steps of a new generation.
 //
-// A standby (Options.Standby) polls the log every 100 ms and keeps its content in memory. When its own lease
-// expires, its journal is lost. Without Options.Standby, an owner whose lease has expired confirms it with a
-// write. An Open that fails or is canceled after its claim releases the lease.
+// In the modes Standby and Controller, Open polls the log every 100 ms and keeps its content in memory. When such a
+// gateway's own lease expires, its journal is lost. In the other modes, an owner whose lease has expired confirms it
+// with a write. An Open that fails or is canceled after its claim releases the lease.
 //
 // The owner's terms are under the key grace, as JSON: owner, grace_ns (0 for none), some of its connections,
 // and slow_write_ns while writes are slow. They are sent with the claim, and with the next write after they change.

@@ -52,7 +52,7 @@ func (h *holder) wantedTerms() terms {
 	if h.opts.StoreSlowWrites {
 		t.SlowWrite = h.pace.slowWrite(now)
 	}
-	if t.Grace > 0 && h.stream.caps.Peers != nil && h.opts.Deployment == nil {
+	if t.Grace > 0 && h.stream.caps.Peers != nil && h.opts.Mode != Controller {
 		t.Connections = h.stream.caps.Peers.Locals()
 	}
 	return t

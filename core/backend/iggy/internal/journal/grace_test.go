@@ -15,7 +15,11 @@ import (
 
 const testGrace = testLease / 8
 
-func withGrace(o *Options) { o.Standby, o.LeaseTime, o.Grace, o.Renew = true, testLease, testGrace, 0 }
+// withGrace gives a grace to a standby, or to a gateway for which peerAt has been applied.
+func withGrace(o *Options) {
+	o.Mode = max(o.Mode, Standby)
+	o.LeaseTime, o.Grace, o.Renew = testLease, testGrace, 0
+}
 
 // suspicious takes every owner for dead.
 type suspicious struct{}

@@ -26,10 +26,10 @@ type holder struct {
 	// sends holds back the sends on connections that the lease does not name yet. It is noGate for a timed lease.
 	sends driver.SendGate
 
-	inherited byte      // the highest version of an earlier owner's lease
-	covered   []string  // the local addresses of our connections at the last describe
-	unlisted  time.Time // the time of the last describe, if the server was unreachable then; otherwise zero
-	wrote     time.Time // when the last successful write ended
+	earlierVersion byte      // the highest record version of an earlier owner's lease
+	covered        []string  // the local addresses of our connections at the last describe
+	unlisted       time.Time // the time of the last describe, if the server was unreachable then; otherwise zero
+	wrote          time.Time // when the last successful write ended
 }
 
 func newHolder(s *stream, opts Options) *holder {
@@ -42,15 +42,15 @@ func newHolder(s *stream, opts Options) *holder {
 			held:   lease.New(duration, grace),
 			pace:   &pace{limit: opts.Patience / 2, log: opts.Log},
 			// Open replaces these two once the journal is open.
-			expired: func() bool { return false },
-			refused: func(error) {},
+			endIfExpired: func() bool { return false },
+			refused:      func(error) {},
 		},
 		opts:  opts,
 		since: time.Now(),
 		peers: noPeers{},
 		sends: noGate{},
 	}
-	if opts.LeaseTime == 0 {
+	if opts.Mode == Untimed {
 		h.peers = cmp.Or(s.caps.Peers, h.peers)
 		h.sends = cmp.Or(opts.Sends, h.sends)
 	}
@@ -108,13 +108,15 @@ func (h *holder) renewEntry(ctx context.Context) *entry {
 func (h *holder) renewal() renewal {
 	local := h.peers.Locals()
 	return renewal{
-		interval:    h.opts.Renew,
-		leaseTime:   h.opts.LeaseTime,
-		wrote:       h.wrote,
-		granted:     h.held.Granted(),
-		sendsHeld:   h.sends.SendsHeld(),
-		reconnected: len(local) > 0 && !containsAny(local, h.covered),
-		unlisted:    h.unlisted,
+		mode:     h.opts.Mode,
+		interval: h.opts.Renew,
+		wrote:    h.wrote,
+		timed:    timedLease{granted: h.held.Granted(), duration: h.opts.LeaseTime},
+		untimed: untimedLease{
+			sendsHeld:   h.sends.SendsHeld(),
+			reconnected: len(local) > 0 && !containsAny(local, h.covered),
+			unlisted:    h.unlisted,
+		},
 	}
 }
 
@@ -159,13 +161,13 @@ func (h *holder) clients(ctx context.Context) ([]string, error) {
 // leaseVersion returns the record version that this owner's lease needs, or a higher one that an earlier
 // owner has used. The version never falls, because the journal may still hold values that need the higher one.
 func (h *holder) leaseVersion() byte {
-	switch {
-	case h.opts.PeerAddress != "":
+	switch h.opts.Mode {
+	case Controller:
 		return peerVersion
-	case h.opts.LeaseTime > 0:
-		return max(h.inherited, extendedVersion)
+	case Timed, Standby:
+		return max(h.earlierVersion, extendedVersion)
 	}
-	return h.inherited
+	return h.earlierVersion
 }
 
 // noPeers is the driver.Peers of a lease that names no connections.

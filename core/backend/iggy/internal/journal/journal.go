@@ -67,11 +67,11 @@ func Open(ctx context.Context, server driver.Storage, opts Options) (*Journal, e
 		opts: opts, content: log.state.content, queue: newCommitQueue(opts.Stream, opts.Log), holder: h,
 		drop: drop, done: make(chan struct{}), stream: s, log: log,
 	}
-	h.expired = j.expired
+	h.endIfExpired = j.endIfExpired
 	h.refused = j.queue.noteRefusal
 	go j.run(running)
-	if opts.Standby { // the loop may be waiting for the server when the lease expires
-		go tasks.Every(running, opts.LeaseTime/25, func() bool { return !tasks.Closed(j.done) && !j.expired() })
+	if opts.Mode.standsBy() { // the loop may be waiting for the server when the lease expires
+		go tasks.Every(running, opts.LeaseTime/25, func() bool { return !tasks.Closed(j.done) && !j.endIfExpired() })
 	}
 	return j, nil
 }
@@ -137,7 +137,7 @@ func (j *Journal) submit(ctx context.Context, c *commit, changes []byte) error {
 	c.entry = newEntry(record{kind: kindChanges, changes: changes})
 	c.done = make(chan struct{})
 	c.size = max(c.size, len(changes))
-	if j.expired() {
+	if j.endIfExpired() {
 		return j.Err()
 	}
 	return j.queue.submit(ctx, c)

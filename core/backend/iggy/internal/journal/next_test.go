@@ -29,7 +29,7 @@ func TestNextScenarios(t *testing.T) {
 		origin := time.Date(2026, time.January, 1, 0, 0, 0, 0, time.UTC)
 		o := Options{}.withDefaults()
 		s := &scenario{origin: origin, now: origin, situation: situation{
-			floor: size{o.FloorRecords, o.FloorBytes}, renewal: renewal{interval: o.Renew, wrote: origin, granted: origin},
+			floor: size{o.FloorRecords, o.FloorBytes}, renewal: renewal{interval: o.Renew, wrote: origin, timed: timedLease{granted: origin}},
 		}}
 		datadriven.RunTest(t, path, func(t *testing.T, td *datadriven.TestData) string {
 			switch td.Cmd {
@@ -62,7 +62,7 @@ type scenario struct {
 func (s *scenario) set(t *testing.T, td *datadriven.TestData) {
 	facts := map[string]*bool{
 		"busy": &s.busy, "stopping": &s.stopping, "slow": &s.slow, "short": &s.short, "obsolete": &s.obsolete, "damaged": &s.damaged,
-		"garbage": &s.garbage, "sends-held": &s.renewal.sendsHeld, "reconnected": &s.renewal.reconnected,
+		"garbage": &s.garbage, "sends-held": &s.renewal.untimed.sendsHeld, "reconnected": &s.renewal.untimed.reconnected,
 	}
 	sizes := map[string]*int64{"records": &s.log.records, "bytes": &s.log.bytes, "pairs": &s.content.records, "pair-bytes": &s.content.bytes}
 	for _, arg := range td.CmdArgs {
@@ -74,10 +74,11 @@ func (s *scenario) set(t *testing.T, td *datadriven.TestData) {
 		case key == "took":
 			td.ScanArgs(t, key, &s.took)
 		case key == "lease-time":
-			td.ScanArgs(t, key, &s.renewal.leaseTime)
-			s.renewal.interval = Options{LeaseTime: s.renewal.leaseTime}.withDefaults().Renew
+			td.ScanArgs(t, key, &s.renewal.timed.duration)
+			s.renewal.mode = Timed
+			s.renewal.interval = Options{Mode: Timed, LeaseTime: s.renewal.timed.duration}.withDefaults().Renew
 		case key == "unlisted":
-			s.renewal.unlisted = s.now
+			s.renewal.untimed.unlisted = s.now
 		default:
 			td.Fatalf(t, "unknown argument %s", key)
 		}
@@ -141,9 +142,9 @@ func (s *scenario) succeed(chunks, changes int) {
 		fallthrough
 	case doRenew, doResend, doCommitWithMark:
 		s.now, s.unfinished = s.now.Add(s.took), false
-		s.renewal = renewal{interval: s.renewal.interval, leaseTime: s.renewal.leaseTime, wrote: s.now, granted: began}
+		s.renewal.wrote, s.renewal.timed.granted, s.renewal.untimed = s.now, began, untimedLease{}
 	case doRenewAlone:
-		s.now, s.renewal.granted = s.now.Add(s.took), began
+		s.now, s.renewal.timed.granted = s.now.Add(s.took), began
 	case doRepair, doCompact:
 		s.repairing = s.last == doRepair
 		s.stage, s.serving, s.short, s.unfinished = copying, !s.repairing && !s.obsolete, false, s.repairing
@@ -158,7 +159,7 @@ func (s *scenario) succeed(chunks, changes int) {
 	case doCopy:
 		s.now, s.stage, s.copies = s.now.Add(s.took), s.copies[0], s.copies[1:]
 	case doSeal:
-		s.now, s.renewal.granted = s.now.Add(s.took), began
+		s.now, s.renewal.timed.granted = s.now.Add(s.took), began
 		s.stage, s.log, s.obsolete, s.damaged = sealed, s.content, false, false
 	case doMark:
 		s.stage, s.repairing, s.garbage, s.renewal.wrote = notCompacting, false, true, s.now

@@ -15,25 +15,19 @@ import (
 
 // Options configures a journal. Only Stream is required.
 type Options struct {
-	// Sends, if set, holds back the sends on each connection until an untimed lease names it.
-	// The journal's own requests must bypass it, because they write that lease.
-	Sends driver.SendGate
 	// Stream holds only the journal's topics. It is created if missing.
 	Stream string
-	// Host and PID identify this gateway to one that is refused the lease. They
-	// default to those of the process.
-	Host string
-	PID  int
 	// Log gets one line per event that an operator can act on; nil drops them.
 	Log *zap.Logger
-	// Renew is the longest time without a write before the owner renews its lease
-	// (0 means 5s). TTL is how long another gateway waits for a write before taking
-	// over (0 means 15s), and must be well above Renew.
-	Renew, TTL time.Duration
+
+	// These options concern the stored log.
+
 	// Patience is how long commits wait for a stalled log before they fail as
 	// unavailable (0 means 1s). A write that takes over half of it counts as slow, and
 	// commits wait longer while writes are slow.
 	Patience time.Duration
+	// StoreSlowWrites makes SlowWrite work, and reserves the key "grace".
+	StoreSlowWrites bool
 	// FloorBytes and FloorRecords set when a log is compacted: when it exceeds a floor
 	// plus four times its content (0 means 8 MiB and 20,000 records).
 	FloorBytes, FloorRecords int64
@@ -49,33 +43,54 @@ type Options struct {
 	// WriteBack is how long a replaced generation is kept if its successor is not synced (0 means
 	// 2m). It must exceed the time in which the server's operating system writes a file to the disk.
 	WriteBack time.Duration
-	// LeaseTime, if set, makes the lease a timed one: every other gateway waits that long
-	// after the owner's last record, whatever the server says about the owner's connections.
-	// Renew then defaults to a fifth of it. TTL still applies to other owners' untimed leases.
-	LeaseTime time.Duration
-	// Standby makes Open follow the journal of a live owner until its lease ends, instead of
-	// failing with *OwnedError. The journal is lost when its own lease expires. LeaseTime
-	// defaults to TTL.
-	Standby bool
-	// Follower, if set, receives the progress of a standby.
-	Follower *Follower
-	// PeerAddress, if set, is where other active gateways reach this one. It is stored in the
-	// lease, which raises the journal's format to version 3 for good. It needs Standby.
-	PeerAddress string
-	// Gate, if set, can refuse the journal because of its content.
-	Gate Gate
-	// Grace, if set, is how long after a renewal Current succeeds without waiting for the next. A
-	// standby takes over after that time if the owner seems dead. Renew then defaults to a third
-	// of it. It grows while writes are slow. It needs a timed lease, and reserves the key "grace".
-	Grace time.Duration
-	// StoreSlowWrites makes SlowWrite work, and reserves the key "grace".
-	StoreSlowWrites bool
+
+	// These options concern the lease, in every mode.
+
+	// Mode says how this gateway gets, keeps and loses the lease. The default is Untimed.
+	Mode LeaseMode
 	// ID is the Journal.Holder, which must never have been used before. The default is random.
 	ID uuid.UUID
-	// Predecessors are the IDs of earlier owners that are known to have closed the journal. A standby
-	// does not wait for their leases.
+	// Host and PID identify this gateway to one that is refused the lease. They
+	// default to those of the process.
+	Host string
+	PID  int
+	// Gate, if set, can refuse the journal because of its content.
+	Gate Gate
+	// TTL is how long an untimed lease, ours or another gateway's, lasts without a write (0 means 15s). It must be
+	// well above Renew.
+	TTL time.Duration
+	// Renew is the longest time without a write before the owner renews its lease. 0 means 5s for an untimed lease.
+	// For a timed one, it means a third of Grace, or without a grace a fifth of LeaseTime.
+	Renew time.Duration
+
+	// Only mode Untimed uses this option.
+
+	// Sends, if set, holds back the sends on each connection until the lease names it.
+	// The journal's own requests must bypass it, because they write that lease.
+	Sends driver.SendGate
+
+	// The modes Timed, Standby and Controller use these options.
+
+	// LeaseTime is the duration of the lease, from the owner's last record (0 means TTL).
+	LeaseTime time.Duration
+	// Grace, if set, is how long after a renewal Current succeeds without waiting for the next. Another gateway
+	// takes over after that time if the owner seems dead. It grows while writes are slow, and reserves the key "grace".
+	Grace time.Duration
+
+	// The modes Standby and Controller use these options.
+
+	// Follower, if set, receives the progress while Open follows the journal.
+	Follower *Follower
+	// Predecessors are the IDs of earlier owners that are known to have closed the journal. Open does not wait for
+	// their leases.
 	Predecessors lease.Predecessors
-	// Deployment, if set, connects a standby with the other active gateways.
+
+	// Mode Controller needs these options, and no other mode may set them.
+
+	// PeerAddress is where the other active gateways reach this one. It is stored in the lease, which raises the
+	// journal's format to version 3 for good.
+	PeerAddress string
+	// Deployment connects this gateway with the other active ones.
 	Deployment Deployment
 }
 
@@ -90,10 +105,10 @@ func (o Options) withDefaults() Options {
 	o.Unsaved = cmp.Or(o.Unsaved, new(atomic.Bool))
 	o.Follower = cmp.Or(o.Follower, new(Follower))
 	o.TTL = cmp.Or(o.TTL, 15*time.Second)
-	if o.Standby {
+	if o.Mode.timed() {
 		o.LeaseTime = cmp.Or(o.LeaseTime, o.TTL)
-	} else if o.LeaseTime == 0 {
-		o.Grace = 0
+	} else {
+		o.LeaseTime, o.Grace = 0, 0
 	}
 	o.Renew = cmp.Or(o.Renew, o.Grace/lease.RenewalsPerGrace, o.LeaseTime/5, 5*time.Second)
 	o.Patience = cmp.Or(o.Patience, time.Second)

@@ -14,7 +14,7 @@ import (
 func peerAt(address string) func(*Options) {
 	return func(o *Options) {
 		standby(o)
-		o.PeerAddress = address
+		o.Mode, o.PeerAddress, o.Deployment = Controller, address, new(observer)
 	}
 }
 

@@ -6,15 +6,24 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/lease"
 )
 
-// renewal decides when the lease needs a write. It does no I/O, and does not read the clock.
+// renewal decides when the owner has to write a record only to renew its lease. It does no I/O, and does not read the
+// clock.
 type renewal struct {
-	interval  time.Duration // Options.Renew
-	leaseTime time.Duration // 0 for an untimed lease
-	wrote     time.Time     // when the last successful write ended
-	granted   time.Time     // when the last write that granted the lease began
+	mode     LeaseMode
+	interval time.Duration // Options.Renew
+	wrote    time.Time     // when the last successful write ended
+	timed    timedLease    // unused in mode Untimed
+	untimed  untimedLease  // unused in the other modes
+}
 
-	// The other fields matter only for an untimed lease, which names the owner's connections.
+// timedLease is the period that a timed lease covers.
+type timedLease struct {
+	granted  time.Time     // when the last write that renewed the lease began
+	duration time.Duration // Options.LeaseTime
+}
 
+// untimedLease tells whether an untimed lease still names the owner's connections.
+type untimedLease struct {
 	sendsHeld   bool      // sends are waiting for the lease to name a new connection
 	reconnected bool      // all connections of the last renewal are closed, and new ones are open
 	unlisted    time.Time // when the lease named none because the server was unreachable; otherwise zero
@@ -22,26 +31,38 @@ type renewal struct {
 
 // due reports whether to renew the lease.
 func (r renewal) due(now time.Time) bool {
-	if r.leaseTime > 0 {
-		// The lease counts from the beginning of a write, so after a slow write a renewal is due at once.
-		// Wait a little, because the caller may send another commit, which renews the lease too.
-		return !lease.Within(r.granted, r.interval, now) && now.Sub(r.wrote) >= r.interval/2
+	if r.mode.timed() {
+		return r.timedDue(now)
 	}
+	return r.untimedDue(now)
+}
+
+// timedDue renews a lease that is an interval old. The lease counts from the beginning of a write, so it can be that
+// old as soon as a slow write ends. The renewal then waits for half an interval, because the caller may send another
+// commit, which renews the lease too.
+func (r renewal) timedDue(now time.Time) bool {
+	old := !lease.Within(r.timed.granted, r.interval, now)
+	justWrote := now.Sub(r.wrote) < r.interval/2
+	return old && !justWrote
+}
+
+// untimedDue renews a lease after an interval without a write, or when it has to name other connections.
+func (r renewal) untimedDue(now time.Time) bool {
 	idle := now.Sub(r.wrote) >= r.interval
 	// A lease without connections makes a successor wait longer, so it is replaced well before the next renewal.
-	shouldListAgain := !r.unlisted.IsZero() && now.Sub(r.unlisted) >= r.interval/5
-	return idle || r.sendsHeld || r.reconnected || shouldListAgain
+	shouldListAgain := !r.untimed.unlisted.IsZero() && now.Sub(r.untimed.unlisted) >= r.interval/5
+	return idle || r.untimed.sendsHeld || r.untimed.reconnected || shouldListAgain
 }
 
 // dueInCompaction reports whether to renew the lease between two writes of a compaction. Only a timed
 // lease is renewed there.
-func (r renewal) dueInCompaction(now time.Time) bool { return r.leaseTime > 0 && r.due(now) }
+func (r renewal) dueInCompaction(now time.Time) bool { return r.mode.timed() && r.timedDue(now) }
 
-// outlastsSeal reports whether a compaction that is catching up can do without a renewal. That is so if the
-// lease outlasts two more slow writes, each of a fifth of the lease time. At the end of a compaction, the
-// second of them is the seal, which renews the lease.
+// outlastsSeal reports whether a timed lease is young enough for two more slow writes without a renewal. Near the end
+// of a compaction, the second of them is the seal, which renews the lease.
 //
-// The limit of 3/7 leaves a margin: 3/7 + 2/5 is 0.83 of the lease time, of which the owner may use 0.9 (lease.Usable).
+// Take a lease of 10 s, of which the owner may use 9 s (lease.Usable), and slow writes of 2 s. If the lease is less
+// than 4.3 s old, which is 3/7 of it, both writes end before it is 8.3 s old. That leaves a margin of 0.7 s.
 func (r renewal) outlastsSeal(now time.Time) bool {
-	return lease.Within(r.granted, r.leaseTime*3/7, now)
+	return lease.Within(r.timed.granted, r.timed.duration*3/7, now)
 }

@@ -102,7 +102,7 @@ func TestLeaseOutlastsACutOnASlowDisk(t *testing.T) {
 func TestLeaseLapsesOnAHangingDiskButNotOnASlowOne(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		j, disk := openOnDisk(t, newFakeServer(), withGrace, func(o *Options) { o.Standby = false })
+		j, disk := openOnDisk(t, newFakeServer(), withGrace, func(o *Options) { o.Mode = Timed })
 		disk.delay.Store(int64(slowWriteTime))
 		for range 1000 {
 			time.Sleep(slowWriteTime / 10)

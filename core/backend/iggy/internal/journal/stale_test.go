@@ -95,7 +95,7 @@ func (c *laggingCluster) Poll(ctx context.Context, t driver.Topic, _ uint32, fro
 
 func openCluster(t *testing.T, c *laggingCluster, floorRecords int64) *Journal {
 	o := options()
-	o.LeaseTime, o.Patience, o.FloorRecords = time.Minute, time.Hour, floorRecords
+	o.Mode, o.LeaseTime, o.Patience, o.FloorRecords = Timed, time.Minute, time.Hour, floorRecords
 	j, err := Open(t.Context(), c, o)
 	require.NoError(t, err)
 	return j

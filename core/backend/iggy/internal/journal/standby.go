@@ -18,8 +18,9 @@ import (
 	"github.com/iggykafka/gateway/internal/util/tasks"
 )
 
-// This file is how a standby waits in Open. It keeps reading the log, and lease.Standby decides from the
-// owner's silence when to claim it. Meanwhile a Follower shows the rest of the gateway what has been read.
+// This file is how Open waits for the lease in the modes Standby and Controller. Such a gateway, a standby, keeps
+// reading the log, and lease.Standby decides from the owner's silence when to claim it. Meanwhile a Follower shows the
+// rest of the gateway what has been read.
 
 // errResync makes a standby read the journal from the start.
 var errResync = errors.New("the standby has to read the journal again")
@@ -193,7 +194,7 @@ func (a *acquirer) checkOwner(ctx context.Context, s *state, results chan<- owne
 	go func() {
 		checking, cancel := context.WithTimeout(ctx, t.Grace)
 		defer cancel()
-		if a.opts.Deployment == nil || address == "" {
+		if a.opts.Mode != Controller || address == "" {
 			if departed(checking, a.stream.caps.Peers, t.Connections) {
 				result.found = lease.Disconnected
 			}
@@ -223,12 +224,12 @@ func (a *acquirer) awaitPoll(ctx context.Context, checks <-chan ownerCheck) erro
 	}
 }
 
-// poll reads the new records. If the content is then certainly current and complete, it passes it to
-// Options.Deployment. On a cluster, polls can lag, so that certainty takes a barrier. The barrier's
+// poll reads the new records. In mode Controller, it passes the content to Options.Deployment if that content is
+// certainly current and complete. On a cluster, polls can lag, so that certainty takes a barrier. The barrier's
 // cost is accepted only while the owner is silent.
 func (a *acquirer) poll(ctx context.Context, l *topicLog) error {
 	began := time.Now()
-	current := a.opts.Deployment != nil
+	current := a.opts.Mode == Controller
 	if current && l.stale {
 		ownerIsSilent := a.standby.Silence() > a.opts.Renew
 		current = ownerIsSilent && a.stream.sync(ctx, l) == nil
@@ -249,7 +250,7 @@ func (a *acquirer) noteOwner(s *state, at time.Time) {
 		return
 	}
 	a.opts.Follower.replaced.Notify()
-	if a.opts.PeerAddress != "" && owner.PeerAddress != "" {
+	if a.opts.Mode == Controller && owner.PeerAddress != "" {
 		a.opts.Log.Info("found the controller", zap.String("host", owner.Host), zap.Int("pid", owner.PID), zap.String("address", owner.PeerAddress))
 	} else if last == nil || last.owner.PeerAddress != "" || last.owner.Host != owner.Host || last.owner.PID != owner.PID {
 		a.opts.Log.Info("standing by: another gateway is active", zap.String("host", owner.Host), zap.Int("pid", owner.PID),

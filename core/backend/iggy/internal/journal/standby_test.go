@@ -19,7 +19,7 @@ import (
 
 const testLease = 4 * time.Second
 
-func standby(o *Options) { o.Standby, o.LeaseTime = true, testLease }
+func standby(o *Options) { o.Mode, o.LeaseTime = Standby, testLease }
 
 // standBy opens a journal in the background.
 func standBy(t *testing.T, c driver.Storage, change ...func(*Options)) <-chan *Journal {
@@ -80,8 +80,8 @@ func TestOwnerStopsBeforeTheTakeover(t *testing.T) {
 	t.Parallel()
 	for name, candidate := range map[string]func(*Options){
 		"standby":         standby,
-		"shorter lease":   func(o *Options) { o.Standby, o.LeaseTime = true, time.Second },
-		"without standby": func(o *Options) { o.Standby, o.LeaseTime, o.TTL = false, 0, time.Second },
+		"shorter lease":   func(o *Options) { o.Mode, o.LeaseTime = Standby, time.Second },
+		"without standby": func(o *Options) { o.Mode, o.TTL = Untimed, time.Second },
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {

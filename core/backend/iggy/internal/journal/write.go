@@ -99,7 +99,8 @@ func (j *Journal) noteOutcome(err error) error {
 
 // endWrite gives the commits of j.write their results. Some may be stored in spite of an error.
 func (j *Journal) endWrite(err error) {
-	w, expired := j.write, j.expired()
+	w := j.write
+	expired := j.endIfExpired()
 	j.write = nil
 	for _, c := range w.commits {
 		switch {
