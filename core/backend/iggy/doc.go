@@ -106,12 +106,12 @@
 //
 // # Reads
 //
-// A produced batch is copied into the cache if its partition has had a reader near its end within 10 s, or if
+// A produced batch is copied into the cache if its partition has had a consumer near its end within 10 s, or if
 // that evicts nothing recent. Cached batches of 8 KiB or more go to the socket without another copy, unless the
 // listener uses TLS or a plugin has to see them.
 //
 // A range that is not cached is polled and rebuilt once, as batches of at most 128 KiB before compression, and
-// other readers of it wait for that. The gateway reads ahead of a sequential reader: one fetch's worth on 0.8,
+// other readers of it wait for that. The gateway reads ahead of a sequential consumer: one fetch's worth on 0.8,
 // and up to 4 MiB on 0.9. With iggy.cache_bytes below 8 MiB, it does not. Rebuilt batches are compressed at the
 // fastest level, unless that would not make them smaller. Records without a codec header
 // are sent uncompressed.

@@ -41,7 +41,7 @@ func (d *countingDriver) Poll(ctx context.Context, t driver.Topic, partition uin
 	return d.Driver.Poll(ctx, t, partition, from, count)
 }
 
-// The servers' statistics spare the polls of idle partitions, and reveal native writes.
+// The servers' statistics save the polls of idle partitions, and reveal native writes.
 func TestIdlePartitions(t *testing.T) {
 	t.Parallel()
 	iggytest.EachVersion(t, func(t *testing.T, start iggytest.Start) {

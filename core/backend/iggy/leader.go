@@ -75,7 +75,7 @@ func (l *leader) currentView() *member.View {
 func (l *leader) start(ctx context.Context) error {
 	// If Iggy has restarted, it may have lost the journal's record of this gateway's assignments. Only the controller
 	// can confirm that they still hold.
-	held := &lease.Connected{Held: l.member.Journal().Current, Prove: lease.UnlessSameRun(l.server, l.member.Confirm), Generation: l.server.Generation}
+	held := &lease.Connected{Held: l.member.Journal().Current, Prove: lease.UnlessSameRun(l.server, l.member.Confirm), LastConnection: l.server.LastConnection}
 	if err := l.assemble(held); err != nil {
 		return l.journalError(err)
 	}

@@ -254,7 +254,7 @@ func TestOneListServesARoundOfRewrites(t *testing.T) {
 				w.store.compact(t.Context(), w.store.newCleaner())
 				n = w.meter.take(0).lists
 			}
-			require.EqualValues(t, 2, w.base(w.ids[partitions-1]).Name.Generation)
+			require.EqualValues(t, 2, w.base(w.ids[partitions-1]).Name.Serial)
 			_, bases := w.stored(w.listed(w.ids[0]))
 			require.Len(t, bases, int(partitions))
 		})

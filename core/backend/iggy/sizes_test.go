@@ -84,7 +84,7 @@ func TestLargeRecordsBetweenSmallOnes(t *testing.T) {
 	})
 }
 
-// The profile spares a sequential reader the small first poll, and splits none of the others.
+// The profile saves a sequential consumer the small first poll, and splits none of the others.
 func TestUniformSizesKeepPollsLarge(t *testing.T) {
 	t.Parallel()
 	iggytest.Each(t, func(t *testing.T, start iggytest.Start) {

@@ -66,7 +66,7 @@ type mode interface {
 type parts struct {
 	meta      *metastore.Store
 	clusterID string
-	catalog   *catalog.Reader
+	catalog   *catalog.Finder
 	logs      *partition.Logs
 	// refreshTotals brings the catalog up to date, including the sizes of its topics.
 	refreshTotals func(context.Context) error

@@ -74,7 +74,7 @@
 //
 // kafka.c is one byte, Kafka's number of the codec that the producer used: 1 gzip, 2 snappy, 3 lz4 or 4 zstd.
 // It directly follows kafka.v in every message of a compressed batch, and takes 18 bytes. The payload is not
-// compressed. The header only tells the gateway how to compress the record for Kafka consumers. A reader may
+// compressed. The header only tells the gateway how to compress the record for Kafka consumers. A native client may
 // ignore it. An absent or unknown value means no compression.
 //
 // # Transactions

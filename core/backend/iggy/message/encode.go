@@ -138,7 +138,7 @@ func (e *encoder) userHeadersSize(r *record.Record) (size int, fits bool) {
 	return size, !e.repeats(&r.Headers)
 }
 
-// repeats reports whether two headers have the same name. Readers that keep user headers
+// repeats reports whether two headers have the same name. Clients that keep user headers
 // in a map would lose one of them.
 func (e *encoder) repeats(headers *record.Headers) bool {
 	if headers.Len() < 2 {

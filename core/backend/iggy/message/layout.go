@@ -95,7 +95,7 @@ func appendOwnHeader(block []byte, key, value string) []byte {
 var plainBlock = appendOwnHeader(nil, headerVersion, layoutVersion)
 
 // version returns the value of the version header, or nil if there is none, as in a native client's message.
-// If there are several, the last one counts, as it would for a reader that keeps headers in a map. ok is false
+// If there are several, the last one counts, as it would for a client that keeps headers in a map. ok is false
 // if the block is malformed.
 func version(block []byte) (value []byte, ok bool) {
 	for len(block) > 0 {

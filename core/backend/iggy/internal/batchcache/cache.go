@@ -2,9 +2,9 @@
 // built them, and those that were rebuilt from polled messages. A fetch that finds its batches here
 // needs no request to Iggy.
 //
-// All partitions share one memory budget, for which two kinds of readers compete. Those at the end of a
+// All partitions share one memory budget, for which two kinds of consumers compete. Those at the end of a
 // log need the batches that were just produced. Those that lag need what has been read ahead for them, and
-// can share what another lagging reader has loaded. Each kind can count on half of the budget, and may use
+// can share what another lagging consumer has loaded. Each kind can count on half of the budget, and may use
 // more while the other leaves it free.
 package batchcache
 
@@ -15,15 +15,15 @@ import (
 	"time"
 )
 
-// Class says for which readers a batch is kept, and so when it is evicted.
+// Class says for which consumers a batch is kept, and so when it is evicted.
 type Class int
 
 const (
-	// Tail is a batch for the readers at the end of a log.
+	// Tail is a batch for the consumers at the end of a log.
 	Tail Class = iota
-	// Ahead is a batch that was loaded for a lagging reader, which has not fetched it yet.
+	// Ahead is a batch that was loaded for a lagging consumer, which has not fetched it yet.
 	Ahead
-	// Behind is a batch that a lagging reader has fetched. It is kept for other readers that may follow
+	// Behind is a batch that a lagging consumer has fetched. It is kept for other consumers that may follow
 	// that one, and is evicted before Ahead.
 	Behind
 )
@@ -31,7 +31,7 @@ const (
 const (
 	// entryOverhead is the memory of an entry, apart from its bytes.
 	entryOverhead = 256
-	// ttl is how long the cache expects a reader to come for a batch. After that, the batch counts as unwanted.
+	// ttl is how long the cache expects a consumer to come for a batch. After that, the batch counts as unwanted.
 	ttl = 10 * time.Second
 )
 
@@ -45,7 +45,7 @@ type Cache struct {
 		entries list.List // of *entry, oldest first
 	}
 	reserved int64 // the bytes that are set aside for loads in flight
-	// sharedAt is when a batch that was Behind last got another reader. If that is recent, lagging readers
+	// sharedAt is when a batch that was Behind last got another consumer. If that is recent, lagging consumers
 	// are following each other, so such batches are worth keeping.
 	sharedAt time.Time
 }
@@ -68,18 +68,18 @@ func (c *Cache) used() int64 {
 }
 
 // AheadRoom returns how many more bytes may be read ahead. Loading more would evict batches before
-// their first readers get them, or leave nothing for the readers that follow.
+// their first consumers get them, or leave nothing for the consumers that follow.
 func (c *Cache) AheadRoom() int64 {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for e := c.oldest(Ahead); e != nil && time.Since(e.added) >= ttl; e = c.oldest(Ahead) {
 		c.demote(e)
 	}
-	// Batches that are Ahead may take three quarters of the lagging readers' memory, or one quarter while those
-	// readers follow each other.
+	// Batches that are Ahead may take three quarters of the lagging consumers' memory, or one quarter while those
+	// consumers follow each other.
 	quarters := int64(3)
 	if time.Since(c.sharedAt) < ttl {
-		quarters = 1 // leave the rest for batches that are Behind, so that the readers may drift apart
+		quarters = 1 // leave the rest for batches that are Behind, so that the consumers may drift apart
 	}
 	forLagging := c.budget - min(c.classes[Tail].bytes, c.budget/2)
 	return forLagging/4*quarters - c.classes[Ahead].bytes - c.reserved
@@ -132,8 +132,8 @@ func (c *Cache) evict(now time.Time) {
 // victim returns the next entry to evict.
 func (c *Cache) victim(now time.Time) *entry {
 	tail, lagging := c.oldest(Tail), cmp.Or(c.oldest(Behind), c.oldest(Ahead))
-	// If no reader has followed another recently, an eighth of the budget is enough for the batches that are
-	// Behind. They then only serve to notice when a reader does follow.
+	// If no consumer has followed another recently, an eighth of the budget is enough for the batches that are
+	// Behind. They then only serve to notice when a consumer does follow.
 	lone := now.Sub(c.sharedAt) >= ttl && c.classes[Behind].bytes > c.budget/8
 	switch {
 	case lagging == nil:
@@ -141,14 +141,14 @@ func (c *Cache) victim(now time.Time) *entry {
 	case c.classes[Tail].bytes <= c.budget/2:
 		return lagging // the tail is within its half
 	case lone && now.Sub(tail.added) < ttl:
-		return lagging // the tail's batch may still get a reader
+		return lagging // the tail's batch may still get a consumer
 	case now.Sub(lagging.added) >= ttl && lagging.added.Before(tail.added):
 		return lagging // it is unwanted, and the older one
 	}
 	return tail
 }
 
-// markRead notes that a reader gets an entry.
+// markRead notes that a consumer gets an entry.
 func (c *Cache) markRead(e *entry) {
 	if e.class == Behind {
 		c.sharedAt = time.Now()

@@ -115,7 +115,7 @@ func TestLostMemoryIsNotLent(t *testing.T) {
 // add caches a batch of one offset that costs 1000 bytes.
 func add(p *Partition, class Class, offset int64) {
 	b := record.Batch{BaseOffset: offset, Bytes: make([]byte, 1000-entryOverhead)}
-	p.AddRebuilt(View{}, p.Generation(), []Batch{{Batch: b, Class: class}})
+	p.AddRebuilt(View{}, p.Invalidations(), []Batch{{Batch: b, Class: class}})
 }
 
 func cached(p *Partition) (offsets []int64) {
@@ -199,7 +199,7 @@ func TestRebuiltBatchesFillTheHoles(t *testing.T) {
 	for offset := range int64(8) {
 		batches = append(batches, Batch{Batch: record.Batch{BaseOffset: offset}, Class: Ahead})
 	}
-	p.AddRebuilt(View{}, p.Generation(), batches)
+	p.AddRebuilt(View{}, p.Invalidations(), batches)
 	require.Equal(t, []int64{0, 1, 2, 3, 4, 5, 6, 7}, cached(p))
 	require.EqualValues(t, 2*1000+6*entryOverhead, c.Bytes())
 }
@@ -209,7 +209,7 @@ func TestOutdatedBatchesAreNotCached(t *testing.T) {
 	p := New(1 << 20).NewPartition()
 	p.AddBatches([]record.Batch{recordtest.Values("produced").Batch(t)}, nil)
 	add(p, Behind, 1)
-	before := p.Generation()
+	before := p.Invalidations()
 	p.DropRebuilt()
 	p.AddRebuilt(View{}, before, []Batch{{Batch: record.Batch{BaseOffset: 2}}})
 	require.Equal(t, []int64{0}, cached(p))

@@ -17,9 +17,9 @@ type Partition struct {
 	cache   *Cache
 	batches []*entry // ascending, without overlaps
 	view    View     // the view for which the batches are valid
-	// generation rises whenever earlier polls become outdated, so that AddRebuilt can refuse their batches.
-	generation int
-	readAt     atomic.Int64 // the last call of ExpectReader, in Unix milliseconds; it needs no lock
+	// invalidations rises whenever earlier polls become outdated, so that AddRebuilt can refuse their batches.
+	invalidations int
+	readAt        atomic.Int64 // the last call of ExpectConsumer, in Unix milliseconds; it needs no lock
 }
 
 // View is what a reader's batches depend on, besides the log: which offsets compaction hides, and which
@@ -54,15 +54,15 @@ func (p *Partition) Len() int {
 	return len(p.batches)
 }
 
-// ExpectReader notes that a reader is near the end of the log, and so would fetch the next produced batches
+// ExpectConsumer notes that a consumer is near the end of the log, and so would fetch the next produced batches
 // before they are evicted.
-func (p *Partition) ExpectReader() { p.readAt.Store(time.Now().UnixMilli()) }
+func (p *Partition) ExpectConsumer() { p.readAt.Store(time.Now().UnixMilli()) }
 
 // Wants reports whether a produced batch of n bytes is worth copying into the cache. It is in any of these
 // cases:
 //
 //   - The batch is small.
-//   - ExpectReader was called within ttl.
+//   - ExpectConsumer was called within ttl.
 //   - The cache has free memory for it.
 //   - The oldest batch that is Behind, or else the oldest at the Tail, has been cached for at least ttl.
 func (p *Partition) Wants(n int) bool {
@@ -100,19 +100,19 @@ func (p *Partition) AddBatches(batches []record.Batch, buffers []*Buffer) {
 	}
 }
 
-// Generation returns the value for AddRebuilt. Call it before the poll.
-func (p *Partition) Generation() int {
+// Invalidations returns how often earlier polls have become outdated, for AddRebuilt. Call it before the poll.
+func (p *Partition) Invalidations() int {
 	p.cache.mu.Lock()
 	defer p.cache.mu.Unlock()
-	return p.generation
+	return p.invalidations
 }
 
-// AddRebuilt caches ascending batches anywhere in the log, unless Clear or DropRebuilt was called since the
-// given generation. The cache takes its own references.
-func (p *Partition) AddRebuilt(v View, generation int, batches []Batch) {
+// AddRebuilt caches ascending batches anywhere in the log, unless Clear or DropRebuilt was called since
+// Invalidations returned the given count. The cache takes its own references.
+func (p *Partition) AddRebuilt(v View, invalidations int, batches []Batch) {
 	p.lock(v)
 	defer p.cache.mu.Unlock()
-	if generation == p.generation {
+	if invalidations == p.invalidations {
 		p.insert(batches, true)
 	}
 }
@@ -225,7 +225,7 @@ func (p *Partition) Clear() { p.invalidate(func(*entry) bool { return true }) }
 func (p *Partition) invalidate(outdated func(*entry) bool) {
 	p.cache.mu.Lock()
 	defer p.cache.mu.Unlock()
-	p.generation++
+	p.invalidations++
 	p.drop(outdated)
 }
 
@@ -246,7 +246,7 @@ func (p *Partition) remove(e *entry) {
 	p.cache.unlink(e)
 	e.buffer.Release()
 	// Close the hole by moving the entries on its shorter side. The evicted entry is usually the first, or
-	// follows the few that a lagging reader has loaded.
+	// follows the few that a lagging consumer has loaded.
 	if i := p.seek(e.first); i < len(p.batches)/2 {
 		copy(p.batches[1:], p.batches[:i])
 		p.batches[0], p.batches = nil, p.batches[1:]

@@ -33,10 +33,10 @@ type cache struct {
 
 // refresh is one attempt to read the topics from the server.
 type refresh struct {
-	began      time.Time
-	generation uint64 // the driver's connection generation when the refresh began
+	began          time.Time
+	lastConnection uint64 // driver.Driver.LastConnection when the refresh began
 	// follows is the error of the previous refresh, if that one hung and has failed recently. This refresh will then
-	// probably hang too; see Reader.failsFast.
+	// probably hang too; see Finder.failsFast.
 	follows error
 	done    chan struct{}
 	// These are valid once done is closed.
@@ -46,8 +46,8 @@ type refresh struct {
 
 // stillFails reports whether r has failed, and another refresh would probably fail in the same way. That is assumed for
 // missAge, unless the driver has a new connection. r may be nil.
-func (r *refresh) stillFails(generation uint64) bool {
-	return r != nil && r.err != nil && r.generation == generation && time.Since(r.ended) < missAge
+func (r *refresh) stillFails(lastConnection uint64) bool {
+	return r != nil && r.err != nil && r.lastConnection == lastConnection && time.Since(r.ended) < missAge
 }
 
 // recentlySlow reports whether r took at least hangTime, and has ended within hangMemory. r may be nil.
@@ -130,7 +130,7 @@ func (c *cache) invalidate(id uuid.UUID) {
 // join is for a caller that needs a refresh that began at notBefore or later. If such a refresh has succeeded, or has
 // just failed, join returns nil and its error. Otherwise it returns the refresh to wait for, which it starts with start
 // if none is running. A running refresh may have begun too early, so the caller has to check that afterwards.
-func (c *cache) join(notBefore time.Time, generation uint64, start func(*refresh) bool) (*refresh, error) {
+func (c *cache) join(notBefore time.Time, lastConnection uint64, start func(*refresh) bool) (*refresh, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	switch {
@@ -138,10 +138,10 @@ func (c *cache) join(notBefore time.Time, generation uint64, start func(*refresh
 		return nil, nil
 	case c.running != nil:
 		return c.running, nil
-	case c.last.stillFails(generation) && !c.last.began.Before(notBefore):
+	case c.last.stillFails(lastConnection) && !c.last.began.Before(notBefore):
 		return nil, c.last.err
 	}
-	r := &refresh{began: time.Now(), generation: generation, done: make(chan struct{})}
+	r := &refresh{began: time.Now(), lastConnection: lastConnection, done: make(chan struct{})}
 	if c.last.recentlySlow() {
 		r.follows = c.last.err
 	}

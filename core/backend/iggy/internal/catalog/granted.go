@@ -12,9 +12,9 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
 )
 
-// sparePlaceholders is how many placeholders may get an ID that is not granted. Iggy chooses the IDs, and may have other
+// extraPlaceholders is how many placeholders may get an ID that is not granted. Iggy chooses the IDs, and may have other
 // free ones.
-const sparePlaceholders = 32
+const extraPlaceholders = 32
 
 // otherStreams is how many streams others may create before the gateway has created its own.
 const otherStreams = 4
@@ -67,7 +67,7 @@ func occupyGrantedIDs(ctx context.Context, server driver.Driver, log *zap.Logger
 		dropDistant(free, used, newStreams+otherStreams)
 	}
 	// The limit includes the existing streams, because some of them may be placeholders.
-	for n := range len(existing) + len(free) + sparePlaceholders {
+	for n := range len(existing) + len(free) + extraPlaceholders {
 		if len(free) == 0 {
 			return nil
 		}

@@ -140,7 +140,7 @@ func TestAddedPartitionsAppearOnlyWhenTheyAreReady(t *testing.T) {
 	}
 }
 
-func TestDeletionSparesTheTopicThatTakesItsNumber(t *testing.T) {
+func TestDeletionKeepsTheTopicThatTakesItsNumber(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newFakes(t)
 		held := f.Create("held", 1, retentionMs, "1000")

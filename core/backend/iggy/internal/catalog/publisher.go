@@ -172,7 +172,7 @@ func (p *Publisher) descriptionChanges(topics map[uuid.UUID]*Topic, deleting map
 		}
 	}
 	for id, t := range topics {
-		if same(id) { // spares the encoding
+		if same(id) { // saves the encoding
 			continue
 		}
 		key, value := metastore.TopicKey(metastore.KeyDescription, id), encodeDescription(t, deleting[id] > 0)

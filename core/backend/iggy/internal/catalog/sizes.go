@@ -19,7 +19,7 @@ const sizesAge = time.Second
 
 // Sizes returns the bytes that each partition takes in Iggy, including records that are hidden from Kafka clients. A
 // partition that the server is still loading has 0.
-func (c *Reader) Sizes(ctx context.Context, id uuid.UUID) ([]int64, error) {
+func (c *Finder) Sizes(ctx context.Context, id uuid.UUID) ([]int64, error) {
 	t, err := c.lookup(ctx, id)
 	if err != nil {
 		return nil, err
@@ -51,7 +51,7 @@ func (c *Reader) Sizes(ctx context.Context, id uuid.UUID) ([]int64, error) {
 }
 
 // details asks the server for a topic's statistics, which cover each partition.
-func (c *Reader) details(ctx context.Context, t *Topic) (driver.TopicDetails, error) {
+func (c *Finder) details(ctx context.Context, t *Topic) (driver.TopicDetails, error) {
 	details, err := c.server.Topic(ctx, t.At)
 	switch {
 	case driver.IsMissing(err):

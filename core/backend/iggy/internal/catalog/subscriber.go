@@ -64,7 +64,7 @@ type SubscriberDeps struct {
 // known topic is served from memory, even while there is no controller. An unknown one counts as missing only after the
 // controller has confirmed that.
 type Subscriber struct {
-	*Reader
+	*Finder
 	deps SubscriberDeps
 	// loaded has the encoded descriptions from which the cached topics were built. Only Load uses it.
 	loaded map[uuid.UUID][]byte
@@ -73,7 +73,7 @@ type Subscriber struct {
 // NewSubscriber returns a subscriber without topics.
 func NewSubscriber(deps SubscriberDeps) *Subscriber {
 	s := &Subscriber{deps: deps, loaded: map[uuid.UUID][]byte{}}
-	s.Reader = newReader(deps.Server, deps.Tasks, func(ctx context.Context) error { return s.ask(ctx, false) })
+	s.Finder = newFinder(deps.Server, deps.Tasks, func(ctx context.Context) error { return s.ask(ctx, false) })
 	// The cache never gets too old, because Load brings every change. But a miss always needs a call to the controller:
 	// the client may have just learned of the topic from another gateway.
 	s.maxAge, s.missAge, s.failsFast = math.MaxInt64, 0, true

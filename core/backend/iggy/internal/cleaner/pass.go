@@ -72,7 +72,7 @@ func (c *Cleaner) compact(ctx context.Context, p Partition, n *notes, old *State
 	if err := run.index(ctx); err != nil {
 		return old, err
 	}
-	if err := run.sweep(ctx); err != nil {
+	if err := run.judgeAll(ctx); err != nil {
 		if errors.Is(err, errStateTooLarge) && !limits.rewritten {
 			n.retryAt = now.Add(longBackoff)
 		}
@@ -107,7 +107,7 @@ func (c *Cleaner) compact(ctx context.Context, p Partition, n *notes, old *State
 }
 
 // pass is one compaction of a partition. It reads the log twice: index finds the latest offset of each
-// key among the dirty records, and sweep then hides every record that one of those supersedes.
+// key among the dirty records, and judgeAll then hides every record that one of those supersedes.
 type pass struct {
 	log      Log
 	old      *State
@@ -136,12 +136,12 @@ func (p *pass) index(ctx context.Context) error {
 	})
 }
 
-// sweep judges every visible record. It skips the long stretches of which index has shown that all their
+// judgeAll judges every visible record. It skips the long stretches of which index has shown that all their
 // records are removed, and hides those as a whole.
 //
-// Only offsets that index or sweep has read are hidden. So a record that the server cannot read now is
+// Only offsets that index or judgeAll has read are hidden. So a record that the server cannot read now is
 // not lost if it becomes readable again.
-func (p *pass) sweep(ctx context.Context) error {
+func (p *pass) judgeAll(ctx context.Context) error {
 	at := p.extent.Start
 	// Skipping a range takes extra requests, so only a range of more than maxHidden offsets is skipped.
 	maxHidden := max(MaxHidden(p.extent.MeanSize), searchMessages*(p.extent.PerMessage-1))
@@ -149,17 +149,17 @@ func (p *pass) sweep(ctx context.Context) error {
 		if removed.next-removed.first <= maxHidden {
 			continue
 		}
-		if err := p.sweepRange(ctx, at, removed.first, maxHidden); err != nil {
+		if err := p.judgeRange(ctx, at, removed.first, maxHidden); err != nil {
 			return err
 		}
 		p.hidden.hide(removed.first, removed.next)
 		at = removed.next
 	}
-	return p.sweepRange(ctx, at, p.keys.End(), maxHidden)
+	return p.judgeRange(ctx, at, p.keys.End(), maxHidden)
 }
 
-// sweepRange judges the visible records from at up to end. It skips hidden ranges that are longer than maxHidden.
-func (p *pass) sweepRange(ctx context.Context, at, end, maxHidden int64) error {
+// judgeRange judges the visible records from at up to end. It skips hidden ranges that are longer than maxHidden.
+func (p *pass) judgeRange(ctx context.Context, at, end, maxHidden int64) error {
 	for old := p.old.Cursor(at); at < end; {
 		first, next := p.old.Span(at, end, maxHidden)
 		if first == next {

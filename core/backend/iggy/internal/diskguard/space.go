@@ -23,7 +23,7 @@ const (
 	// A copy that is smaller than that leaves only its own size, because it does little harm and may free much.
 	reserveShare = 50
 	maxReserve   = 1 << 30
-	// After a check, a copy may write some bytes without another one, which is its credit. The credit is the spare
+	// After a check, a copy may write some bytes without another one, which is its credit. The credit is the surplus
 	// space divided by creditShare, so that several gateways can copy at once. It is at most maxCredit, and
 	// expires after creditTime.
 	creditShare = 4

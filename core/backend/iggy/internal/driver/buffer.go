@@ -48,9 +48,9 @@ func (b *Buffer) Release() {
 // that, the size is unknown: one message can hold a whole batch, and a poll at the end of a log returns nothing.
 //
 // Two simpler designs would waste memory or CPU time. If every poll took a buffer from one pool before it waited for
-// a connection, one reader of large records would gradually enlarge them all, and each waiting poll would hold a large
+// a connection, one consumer of large records would gradually enlarge them all, and each waiting poll would hold a large
 // buffer. If large buffers were dropped after a small response, consumers at the end of their logs would keep
-// dropping them, and the reader of a backlog would have to allocate most of its responses.
+// dropping them, and the consumer of a backlog would have to allocate most of its responses.
 type PollMemory struct {
 	// taken is atomic because the goroutines of connections set it.
 	taken atomic.Pointer[Buffer]

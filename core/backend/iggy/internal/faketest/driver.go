@@ -32,7 +32,7 @@ type Admin interface {
 	driver.Users
 	Stream(context.Context, string) (iggcon.Stream, error)
 	Stats(context.Context) (*iggcon.Stats, error)
-	Generation() uint64
+	LastConnection() uint64
 }
 
 func (d *Driver) Capabilities() driver.Capabilities { return v08.Capabilities(d, d) }

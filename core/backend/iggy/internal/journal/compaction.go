@@ -56,7 +56,7 @@ func (c *compaction) copy(ctx context.Context) (err error) {
 
 // records yields the new generation's initial content: first a snapshot of the map, then the changes that were
 // committed while the snapshot was written, and then a record of kindComplete. That record is sent last, and
-// alone. So if a reader finds it, the generation has every commit of the old one, whatever the server has lost after it.
+// alone. So if a replay finds it, the generation has every commit of the old one, whatever the server has lost after it.
 //
 // copy pulls one record for each write. records advances c.stage as it goes, so the loop sees the new stage once the
 // first record of that stage is written.

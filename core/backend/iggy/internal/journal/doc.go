@@ -6,7 +6,7 @@
 // This package is for the gateway's own Iggy backend; plugins do not need it.
 //
 // Iggy has no conditional append and no log compaction, so the journal provides both itself. Any
-// gateway can append a record, and rules that every reader applies decide whether the record is
+// gateway can append a record, and rules that every gateway applies decide whether the record is
 // valid (state.go). To compact the log, the owner copies the map to a new topic. Each such topic is
 // called a generation.
 //
@@ -28,13 +28,13 @@
 //
 // # Invariants
 //
-//   - Whether a record is valid depends only on the records before it. All readers of a log
+//   - Whether a record is valid depends only on the records before it. All gateways that read a log
 //     therefore agree on its owner and its content.
 //   - A claim of ownership is valid only if it names the offset of the last valid record. Of two
 //     competing claims the first wins, and whatever the former owner appends after it is ignored.
 //   - A commit is one message, so a crash keeps all of its changes or none.
 //   - The map in memory changes only after a commit is known to be a valid record in the log.
-//   - Each record has a sequence number, and readers ignore one that they have seen. Resending a
+//   - Each record has a sequence number, and gateways ignore one that they have seen. Resending a
 //     record is therefore harmless.
 //   - Each record also says up to which sequence number its writer's records were stored. If one of
 //     those is missing, the server has lost it, and Open fails unless Options.AcceptLoss is set. A

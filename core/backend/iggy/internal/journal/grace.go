@@ -39,7 +39,7 @@ func (s *state) terms() (t terms, ok bool) {
 func SlowWrite(view View) time.Duration {
 	var t terms
 	value, _ := view.Get(graceKey)
-	if !bytes.Contains(value, []byte("slow_write_ns")) || json.Unmarshal(value, &t) != nil { // the search spares most commits the decoding
+	if !bytes.Contains(value, []byte("slow_write_ns")) || json.Unmarshal(value, &t) != nil { // the search saves most commits the decoding
 		return 0
 	}
 	return max(t.SlowWrite, 0)

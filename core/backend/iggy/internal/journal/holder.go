@@ -67,7 +67,7 @@ func (h *holder) claim(ctx context.Context, l *topicLog) error {
 	if s.last == none {
 		rec.kind, rec.number = kindBegin, l.number()
 		// A later generation is empty only if the server has lost its records. Naming a predecessor keeps
-		// readers from taking it for the first generation, which alone is complete without content.
+		// gateways from taking it for the first generation, which alone is complete without content.
 		rec.previous = rec.number - 1
 	}
 	entries := []*entry{newEntry(rec)}

@@ -16,9 +16,9 @@ import (
 const (
 	magic         = "KGJ" // no other message in these topics begins with it
 	recordVersion = 1
-	// extendedVersion is for records whose lease has a duration. A reader must respect that, and the writer fences.
+	// extendedVersion is for records whose lease has a duration. A gateway must respect that, and the writer fences.
 	extendedVersion = 2
-	// peerVersion is for records whose lease also has a peer address. A reader must wait for the leases
+	// peerVersion is for records whose lease also has a peer address. A gateway must wait for the leases
 	// of the other active gateways.
 	peerVersion = 3
 	// BatchVersion is for the records that set KeyBatchTopics.

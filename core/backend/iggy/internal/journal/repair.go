@@ -49,10 +49,10 @@ func (j *Journal) repairFailed(ctx context.Context, err error) {
 func (j *Journal) reopen(ctx context.Context, entries []*entry) (*topicLog, error) {
 	remains, err := j.rereadMarked(ctx, entries)
 	// If the server has lost the mark, remains is an earlier generation, which may be sealed. Move on to its successor
-	// unless that is another gateway's. passed collects the generations that are left behind.
-	passed := []*topicLog{j.log}
+	// unless that is another gateway's. leftBehind collects the generations that are left behind.
+	leftBehind := []*topicLog{j.log}
 	for err == nil && j.leadsToOurs(remains.state) {
-		passed = append(passed, remains)
+		leftBehind = append(leftBehind, remains)
 		remains, err = j.reread(ctx, remains.state.successor, entries)
 	}
 	switch {
@@ -75,7 +75,7 @@ func (j *Journal) reopen(ctx context.Context, entries []*entry) (*topicLog, erro
 			return nil, err
 		}
 	}
-	for _, replaced := range passed {
+	for _, replaced := range leftBehind {
 		j.stream.retire(replaced) // nothing is deleted until remains has been repaired
 	}
 	return remains, nil

@@ -258,7 +258,7 @@ func (a *acquirer) noteOwner(s *state, at time.Time) {
 	}
 }
 
-// follow is catchUp for a reader that polls often. An idle log costs one request.
+// follow is catchUp for a standby, which polls often. An idle log costs one request.
 func (l *topicLog) follow(ctx context.Context) error {
 	if end, err := l.end(ctx); err != nil || end == l.next {
 		return err

@@ -10,7 +10,7 @@ import (
 // enough, because the next send starts only after all of them are found.
 const maxMissing = maxGroupRecords
 
-// state is the result of applying one generation's records. All readers of a
+// state is the result of applying one generation's records. All gateways that read a
 // log reach the same state, so they agree on which candidate is the owner and
 // ignore a former owner's records.
 type state struct {

@@ -19,11 +19,11 @@ type Connected struct {
 	Held func(context.Context) error
 	// Prove returns nil if the gateway still has the lease according to the server as it is now. It usually writes.
 	Prove func(context.Context) error
-	// Generation is driver.Driver.Generation, which rises when the driver reconnects.
-	Generation func() uint64
+	// LastConnection is driver.Driver.LastConnection, which rises when the driver reconnects.
+	LastConnection func() uint64
 
-	proved  atomic.Uint64      // the generation that was current when the last successful proof began
-	proving singleflight.Group // the proofs in flight, by generation
+	proved  atomic.Uint64      // LastConnection when the last successful proof began
+	proving singleflight.Group // the proofs in flight, by LastConnection
 }
 
 // UnlessSameRun returns a function for Connected.Prove that skips prove if the server's process is known to be the same
@@ -46,16 +46,16 @@ func UnlessSameRun(server driver.Driver, prove func(context.Context) error) func
 	}
 }
 
-// Current implements fence.Lease. Concurrent callers that see the same generation share one proof.
+// Current implements fence.Lease. Concurrent callers that see the same LastConnection share one proof.
 func (l *Connected) Current(ctx context.Context) error {
-	generation := l.Generation()
-	if generation <= l.proved.Load() {
+	lastConnection := l.LastConnection()
+	if lastConnection <= l.proved.Load() {
 		return l.Held(ctx)
 	}
-	done := l.proving.DoChan(strconv.FormatUint(generation, 10), func() (any, error) {
+	done := l.proving.DoChan(strconv.FormatUint(lastConnection, 10), func() (any, error) {
 		err := l.Prove(context.WithoutCancel(ctx))
 		if err == nil {
-			l.proved.Store(generation)
+			l.proved.Store(lastConnection)
 		}
 		return nil, err
 	})

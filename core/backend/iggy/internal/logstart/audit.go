@@ -152,9 +152,9 @@ func (a Audit) retains(w Witness, now time.Time) bool {
 	return now.UnixMilli()-w.Ms+clockMarginMs < a.Limits.Ms
 }
 
-// Pass accepts the present start, so that Judge no longer reports what is missing before it, and notes new
+// AccountFor accepts the present start, so that Judge no longer reports what is missing before it, and notes new
 // witnesses. The caller must first have stored any loss that Judge has found.
-func (a *Audit) Pass(f Facts) {
+func (a *Audit) AccountFor(f Facts) {
 	if a.Outdated(f.StartAt) {
 		a.Limits = a.configured
 	}

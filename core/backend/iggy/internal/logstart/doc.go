@@ -23,9 +23,9 @@
 //
 // A position counts Iggy's messages, and an offset Kafka's records, of which one message can hold many. Whenever
 // the start has moved, [Audit.Judge] looks for an explanation: the gateway has given the records up, the log had
-// reached its size limit, or the records may have expired. [Audit.Pass] then accounts for the new start.
+// reached its size limit, or the records may have expired. [Audit.AccountFor] then accounts for the new start.
 //
-// A deleted record no longer shows its age, so Pass also notes a few offsets with their times, the witnesses. If a
+// A deleted record no longer shows its age, so AccountFor also notes a few offsets with their times, the witnesses. If a
 // topic keeps records for eight hours, and offset 500 was appended an hour ago, then a start at 400 passes for
 // retention, and a start at 600 is a loss.
 //

@@ -16,7 +16,7 @@ func Example() {
 		log.Observe(message.Position(start), logstart.FirstMessage{}, log.Now)
 		log.Number(message.Mark{Position: log.Start, Offset: start})
 		fmt.Printf("start %d, lost %+v\n", start, audit.Judge(log))
-		audit.Pass(log)
+		audit.AccountFor(log)
 	}
 	poll(0)
 

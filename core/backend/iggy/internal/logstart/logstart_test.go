@@ -79,7 +79,7 @@ func TestSkippedOffsetsAreNoLoss(t *testing.T) {
 	empty, resumed := logAt(5, 5, epoch), logAt(1000, 1001, epoch)
 	empty.Sparse, resumed.Sparse = true, true
 	resumed.Pin.Raise(5)
-	a.Pass(empty)
+	a.AccountFor(empty)
 	require.Zero(t, a.Judge(resumed))
 }
 
@@ -87,10 +87,10 @@ func TestRaisedLimitsCountAfterTheNextPoll(t *testing.T) {
 	a, later := Audit{Begun: true}, epoch.Add(time.Hour)
 	a.Configure(Limits{Ms: 1}, epoch)
 	a.Configure(Limits{}, epoch)
-	a.Pass(logAt(0, 20, epoch))
+	a.AccountFor(logAt(0, 20, epoch))
 	require.True(t, a.Outdated(later))
 	require.Zero(t, a.Judge(logAt(5, 20, later)))
-	a.Pass(logAt(5, 20, later))
+	a.AccountFor(logAt(5, 20, later))
 	require.True(t, a.Judge(logAt(6, 20, later)).Any())
 }
 
@@ -104,7 +104,7 @@ func TestExpiryUnderIrregularTraffic(t *testing.T) {
 			appended []time.Time
 		)
 		a.Configure(Limits{Ms: retention.Milliseconds()}, epoch)
-		a.Pass(logAt(0, 0, epoch))
+		a.AccountFor(logAt(0, 0, epoch))
 		for now := epoch; now.Before(epoch.Add(5 * retention)); now = now.Add(step) {
 			if random.Uint64N(1+seed*seed/4) == 0 {
 				appended = append(appended, now)
@@ -113,7 +113,7 @@ func TestExpiryUnderIrregularTraffic(t *testing.T) {
 			for start < end && now.Sub(appended[start]) >= retention && random.IntN(3) > 0 {
 				start++
 			}
-			a.Pass(logAt(start, end, now))
+			a.AccountFor(logAt(start, end, now))
 			require.LessOrEqual(t, len(a.Witnesses), maxWitnesses+2)
 			for last := start; last < end; last++ {
 				lost, age := a.Judge(logAt(last+1, end, now)).Any(), now.Sub(appended[last])

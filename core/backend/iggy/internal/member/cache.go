@@ -18,7 +18,7 @@ import (
 type cache struct {
 	self    protocol.Header
 	changed func(keys []string) // Deps.Changed; may be nil
-	latest  *pairs.Map          // only for the goroutine that changes the cache; readers get a clone in state
+	latest  *pairs.Map          // only for the goroutine that changes the cache; the others get a clone in state
 
 	state atomic.Pointer[cacheState]
 	// published is the position up to which changes are visible in state and have been passed to changed. A caller that
@@ -27,7 +27,7 @@ type cache struct {
 	advanced  tasks.Signal
 }
 
-// cacheState is what readers see of the cache. It is immutable.
+// cacheState is what other goroutines see of the cache. It is immutable.
 type cacheState struct {
 	content *pairs.Map
 	view    *View
@@ -80,7 +80,7 @@ func (c *cache) apply(commits protocol.FetchResponse) error {
 	return nil
 }
 
-// publish makes c.latest visible to readers, calls changed, and then wakes those who wait for the position. keys lists
+// publish makes c.latest visible to other goroutines, calls changed, and then wakes those who wait for the position. keys lists
 // what has changed, and is nil after a snapshot.
 func (c *cache) publish(at cursor, keys []string) {
 	next := &cacheState{content: c.latest.Clone()}

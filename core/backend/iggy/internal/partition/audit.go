@@ -24,7 +24,7 @@ import (
 // This file notices when Iggy has lost the first records of a log. Iggy does not say why segments are gone, so a loss
 // looks like retention. The "audit" (logstart.Audit) remembers the position before which everything that is missing is
 // accounted for. When the start of the log moves beyond that position, the audit judges whether the topic's limits or
-// a Kafka request allowed it. If so, the audit "passes" the new start. If not, the auditor stores the missing offsets
+// a Kafka request allowed it. If so, the audit accounts for the new start. If not, the auditor stores the missing offsets
 // in the journal, and they are reported until the records are back or an operator accepts the loss.
 
 const (
@@ -109,7 +109,7 @@ func (a *auditor) facts(audit *logstart.Audit) (_ logstart.Facts, ok bool) {
 // status returns the partition's cleanup status from the journal.
 func (a *auditor) status() metastore.Cleanup { return metastore.ReadCleanup(a.who.Journal, a.who.ID) }
 
-// advance judges the known start. If nothing is missing, the audit passes that start, and otherwise advance returns
+// advance judges the known start. If nothing is missing, the audit accounts for that start, and otherwise advance returns
 // the missing offsets. The function more, unless it is nil, adds facts. advance sends no request.
 func (a *auditor) advance(more func(*logstart.Facts)) (missing logstart.Missing) {
 	a.audits.Change(func(audit *logstart.Audit) {
@@ -122,7 +122,7 @@ func (a *auditor) advance(more func(*logstart.Facts)) (missing logstart.Missing)
 		}
 		missing = audit.Judge(f)
 		if !missing.Any() {
-			audit.Pass(f)
+			audit.AccountFor(f)
 		}
 	})
 	return missing
@@ -297,7 +297,7 @@ func leftByCleaner(t *catalog.Topic, segment int64) int64 {
 	return max(limit-segment, segment, maxSendBytes)
 }
 
-// report stores a loss, and then lets the audit pass it.
+// report stores a loss, and then lets the audit account for it.
 func (a *auditor) report(ctx context.Context, missing logstart.Missing) error {
 	now := a.env.Now()
 	err := a.who.Journal.ChangeCleanup(ctx, a.who.ID, func(c *metastore.Cleanup) {

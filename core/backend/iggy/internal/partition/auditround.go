@@ -9,7 +9,7 @@ import (
 )
 
 // This file runs the audits (audit.go) of all partitions. An audit needs a poll that shows the log's start, and nobody
-// polls a partition without readers. So the topic statistics are checked for removed messages, and only the partitions
+// polls a partition without consumers. So the topic statistics are checked for removed messages, and only the partitions
 // that have some are polled.
 
 // surveyInterval is the least time between two requests for the statistics of a topic whose number of messages has

@@ -67,8 +67,8 @@ type Deps struct {
 	FailedReads *stored.FailedReads
 	// Now is the clock for append times.
 	Now func() time.Time
-	// Generation is driver.Driver.Generation.
-	Generation func() uint64
+	// LastConnection is driver.Driver.LastConnection.
+	LastConnection func() uint64
 	// Term is the term of this gateway's fences, or fence.NoTerm for none. If messages carry its epoch, Lease must be
 	// timed.
 	Term *fence.Term
@@ -132,7 +132,7 @@ func New(cfg Config, deps Deps) *Logs {
 	env := &shared{Deps: deps, cfg: cfg, caps: deps.Server.Capabilities()}
 	env.resources = &resources{
 		poller: &bounds.Poller{
-			Source:   bounds.Source{Server: fence.Guard(deps.Server, deps.Lease), Generation: deps.Generation, StaleReads: env.caps.StaleReads, SoleWriter: cfg.SoleWriter},
+			Source:   bounds.Source{Server: fence.Guard(deps.Server, deps.Lease), LastConnection: deps.LastConnection, StaleReads: env.caps.StaleReads, SoleWriter: cfg.SoleWriter},
 			Arrivals: remediesOf(&env.caps).arrivals, TopicCount: deps.Catalog.TopicCount, Tasks: deps.Tasks, Interval: cfg.PollInterval,
 		},
 		formats:       format.NewShared(cfg),

@@ -94,7 +94,7 @@ func newPartition(env *shared, id backend.Partition, stats *topicStats) *Partiti
 	}
 	p.segments = &reclaim.Segments{
 		Partition: who, Server: env.Server, Caps: *caps, Bounds: b, Hidden: b.Hidden, IggyLog: p.log, Offsets: p.format, Gate: p.gate,
-		Generation: env.Generation, Now: env.Now,
+		LastConnection: env.LastConnection, Now: env.Now,
 	}
 	p.auditor = &auditor{
 		who: who, env: env, bounds: b, hidden: b.Hidden, sizes: b.Sizes, audits: b.Audits, saved: b.Checkpoint, loss: p.loss,

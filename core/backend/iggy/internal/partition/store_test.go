@@ -120,7 +120,7 @@ func (f *fakes) open() faketest.Store {
 	leaderEpochs := &epochs.Topics{}
 	logs := New(f.cfg.Config, Deps{
 		Server: server, Lease: fence.Unfenced{}, Catalog: topics, Meta: meta, Cache: batchcache.New(f.cfg.CacheBytes), Epochs: leaderEpochs,
-		Guard: guard, Tasks: running, Log: f.Logger, Now: f.opts.Now, Generation: server.Generation, Term: term, ProducerIDs: writer.SharedProducerIDs{},
+		Guard: guard, Tasks: running, Log: f.Logger, Now: f.opts.Now, LastConnection: server.LastConnection, Term: term, ProducerIDs: writer.SharedProducerIDs{},
 		FailedReads: stored.NewFailedReads(f.Logger),
 	})
 	f.Store = &Store{Logs: logs, Catalog: topics, Groups: metastore.NewGroups(meta, topics, metastore.DefaultMaxBytes)}

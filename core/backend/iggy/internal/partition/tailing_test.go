@@ -24,7 +24,7 @@ func newTailed(t *testing.T, prepare ...func(*fakes)) (*readerFakes, *Partition)
 func cacheShared(t *testing.T, p *Partition, base int64, values ...string) {
 	batch := recordtest.Values(values...).Batch(t)
 	batch.SetBaseOffset(base)
-	p.cache.AddRebuilt(batchcache.View{}, p.cache.Generation(), []batchcache.Batch{{Batch: batch}})
+	p.cache.AddRebuilt(batchcache.View{}, p.cache.Invalidations(), []batchcache.Batch{{Batch: batch}})
 }
 
 func TestSharedBatchRepeatsNoOffsetOfARead(t *testing.T) {

@@ -7,11 +7,12 @@ import (
 // Name identifies a base among those of a topic.
 type Name struct {
 	Partition int32 `json:"partition"`
-	// Generation orders a partition's bases. It exceeds that of every base that existed when this copy began.
-	Generation int64 `json:"generation"`
+	// Serial is the serial number that orders a partition's bases. It exceeds that of every base that existed when
+	// this copy began.
+	Serial int64 `json:"generation"`
 	// Cut is the offset at which the copy ended. The base has no record from there on.
 	Cut int64 `json:"cut"`
-	// Nonce is a random number. It keeps the names apart if two leaders choose the same generation.
+	// Nonce is a random number. It keeps the names apart if two leaders choose the same serial number.
 	Nonce uint64 `json:"nonce"`
 }
 
@@ -19,13 +20,13 @@ const nameLayout = "%d-%d-%d-%x"
 
 // String returns the name of the base's topic in Iggy.
 func (n Name) String() string {
-	return fmt.Sprintf(nameLayout, n.Partition, n.Generation, n.Cut, n.Nonce)
+	return fmt.Sprintf(nameLayout, n.Partition, n.Serial, n.Cut, n.Nonce)
 }
 
 // ParseName reverses String.
 func ParseName(s string) (n Name, ok bool) {
-	_, err := fmt.Sscanf(s, nameLayout, &n.Partition, &n.Generation, &n.Cut, &n.Nonce)
-	return n, err == nil && n.String() == s && n.Partition >= 0 && n.Generation > 0 && n.Cut > 0
+	_, err := fmt.Sscanf(s, nameLayout, &n.Partition, &n.Serial, &n.Cut, &n.Nonce)
+	return n, err == nil && n.String() == s && n.Partition >= 0 && n.Serial > 0 && n.Cut > 0
 }
 
 // Base describes a partition's current base, as the journal stores it. If Cut is 0, the partition has
@@ -81,6 +82,6 @@ func (b Base) Replaces(other Name, start, end int64) bool {
 		return false
 	}
 	hasLostRecords := other.Cut > end
-	isSuperseded := other.Generation <= b.Name.Generation && other.Cut <= max(b.Cut, start)
+	isSuperseded := other.Serial <= b.Name.Serial && other.Cut <= max(b.Cut, start)
 	return hasLostRecords || isSuperseded
 }

@@ -7,7 +7,7 @@ import (
 )
 
 func FuzzParseName(f *testing.F) {
-	name := Name{Partition: 3, Generation: 7, Cut: 1200, Nonce: 0xbeef}
+	name := Name{Partition: 3, Serial: 7, Cut: 1200, Nonce: 0xbeef}
 	require.Equal(f, "3-7-1200-beef", name.String())
 	parsed, ok := ParseName(name.String())
 	require.True(f, ok)
@@ -26,15 +26,15 @@ func FuzzParseName(f *testing.F) {
 
 func TestReplaces(t *testing.T) {
 	t.Parallel()
-	b := Base{Name: Name{Generation: 5, Cut: 100}, Cut: 100}
+	b := Base{Name: Name{Serial: 5, Cut: 100}, Cut: 100}
 	const start, end = 10, 200
 	for name, want := range map[Name]bool{
-		b.Name:                              false,
-		{Generation: 4, Cut: 80}:            true,
-		{Generation: 5, Cut: 100, Nonce: 1}: true,
-		{Generation: 6, Cut: 100}:           false, // its commit may have an unknown outcome
-		{Generation: 4, Cut: 150}:           false, // a pending deletion may still need it
-		{Generation: 6, Cut: 201}:           true,
+		b.Name:                          false,
+		{Serial: 4, Cut: 80}:            true,
+		{Serial: 5, Cut: 100, Nonce: 1}: true,
+		{Serial: 6, Cut: 100}:           false, // its commit may have an unknown outcome
+		{Serial: 4, Cut: 150}:           false, // a pending deletion may still need it
+		{Serial: 6, Cut: 201}:           true,
 	} {
 		require.Equal(t, want, b.Replaces(name, start, end), name)
 	}
@@ -44,7 +44,7 @@ func TestReplaces(t *testing.T) {
 
 func TestLimited(t *testing.T) {
 	t.Parallel()
-	b := Base{Name: Name{Generation: 5, Cut: 100}, Start: 10, Cut: 100, Erased: 90}
+	b := Base{Name: Name{Serial: 5, Cut: 100}, Start: 10, Cut: 100, Erased: 90}
 	require.Equal(t, b, b.Limited(100))
 	require.Equal(t, Base{Name: b.Name, Start: 10, Cut: 50, Erased: 50}, b.Limited(50))
 	require.Equal(t, Base{Name: b.Name}, b.Limited(10))

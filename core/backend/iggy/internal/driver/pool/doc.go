@@ -11,7 +11,7 @@
 // Request.Slot).
 //
 // A lane has a fixed number of "slots". Each slot is served by a worker, which keeps one connection open and replaces
-// it when it fails. All Admin slots and four each of Send and Poll are "permanent". The others are "spare", and
+// it when it fails. All Admin slots and four each of Send and Poll are "permanent". The others are "on-demand", and
 // connect only when they are needed.
 //
 // Connections log in one at a time, because a login blocks a shard (a thread of the server), and a paused server

@@ -69,7 +69,7 @@ func (l *logins) rest(w *worker) time.Duration {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	switch usual := l.usual(); {
-	case usual <= slowLogin && !w.spare:
+	case usual <= slowLogin && !w.onDemand:
 		return 0
 	// The pool is not up until every lane has its first connection, so that one rests only briefly.
 	case w.first:

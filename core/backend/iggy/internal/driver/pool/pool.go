@@ -41,8 +41,8 @@ type Options struct {
 	Log     *zap.Logger
 	Metrics *Metrics
 	Network network.Network
-	// Generation is incremented for each new connection, before its first request.
-	Generation *atomic.Uint64
+	// LastConnection numbers the connections. It is incremented for each new one, before its first request.
+	LastConnection *atomic.Uint64
 	// Priority enables the lane of that name.
 	Priority bool
 	// LoginsBlock extends the timeouts of requests while one of the pool's logins runs.
@@ -69,7 +69,7 @@ type Pool struct {
 
 	workers [laneCount][]*worker
 	queues  [laneCount]chan *call
-	demand  [laneCount]chan struct{} // wakes any of the lane's idle spare workers
+	demand  [laneCount]chan struct{} // wakes any of the lane's idle on-demand workers
 
 	loginPermit chan struct{} // holds a token while a worker logs in
 	logins      logins
@@ -90,7 +90,7 @@ func New(cfg driver.Config, protocol Protocol, opts Options) (*Pool, error) {
 	}
 	p := &Pool{
 		cfg: cfg, protocol: protocol, opts: opts, dialer: dialer, loginPermit: make(chan struct{}, 1), running: tasks.New(),
-		state:    newState(sizes, opts.Generation, opts.Log.With(zap.String("address", cfg.Address))),
+		state:    newState(sizes, opts.LastConnection, opts.Log.With(zap.String("address", cfg.Address))),
 		timeouts: newTimeouts(cfg),
 	}
 	p.logins.cheap, p.diagnoses.Interval = cfg.Token != "", diagnoseInterval
@@ -99,7 +99,7 @@ func New(cfg driver.Config, protocol Protocol, opts Options) (*Pool, error) {
 		for i := range sizes[lane] {
 			p.workers[lane] = append(p.workers[lane], &worker{
 				pool: p, lane: lane, metrics: opts.Metrics.ofLane(lane), pinned: make(chan *call), first: i == 0,
-				spare: i >= Permanent && lane != Admin, demand: make(chan struct{}),
+				onDemand: i >= Permanent && lane != Admin, demand: make(chan struct{}),
 			})
 		}
 	}

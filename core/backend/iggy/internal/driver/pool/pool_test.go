@@ -137,7 +137,7 @@ func config(address string) driver.Config {
 }
 
 func newPool(t *testing.T, cfg driver.Config, log *zap.Logger) *Pool {
-	p, err := New(cfg, new(toy), Options{Log: log, Metrics: NewMetrics(nil), Generation: new(atomic.Uint64)})
+	p, err := New(cfg, new(toy), Options{Log: log, Metrics: NewMetrics(nil), LastConnection: new(atomic.Uint64)})
 	require.NoError(t, err)
 	t.Cleanup(p.Close)
 	return p
@@ -174,7 +174,7 @@ func TestLostWriteCanBeRepeated(t *testing.T) {
 		_, err := c.Repeat(lost) // the server answers only the same bytes
 		return err
 	}))
-	require.Eventually(t, func() bool { return p.opts.Generation.Load() == 4 && p.Up() }, soon, tick)
+	require.Eventually(t, func() bool { return p.opts.LastConnection.Load() == 4 && p.Up() }, soon, tick)
 	p.Close()
 	require.Equal(t, []string{"register logout", "register logout", "register logout", "register lost bind bind lost logout"}, s.histories())
 }
@@ -195,10 +195,10 @@ func TestSeparateConnectionDelaysNothing(t *testing.T) {
 	require.NoError(t, err)
 	cancel()
 	require.Error(t, <-waited)
-	require.EqualValues(t, 3, p.opts.Generation.Load())
+	require.EqualValues(t, 3, p.opts.LastConnection.Load())
 }
 
-func TestSpareConnectionsOpenOnDemand(t *testing.T) {
+func TestFurtherConnectionsOpenOnDemand(t *testing.T) {
 	t.Parallel()
 	s := newServer(t, "127.0.0.1:0")
 	cfg := config(s.Addr().String())
@@ -228,7 +228,7 @@ func TestSpareConnectionsOpenOnDemand(t *testing.T) {
 
 	p.Disconnect()
 	waiting.Wait()
-	require.Eventually(t, func() bool { return p.opts.Generation.Load() == 2*(2*Permanent+1)+2 }, soon, tick)
+	require.Eventually(t, func() bool { return p.opts.LastConnection.Load() == 2*(2*Permanent+1)+2 }, soon, tick)
 	open(0)
 }
 
@@ -238,7 +238,7 @@ func TestHeldConnectionTakesNoSends(t *testing.T) {
 	p.HoldSends()
 	require.False(t, p.SendsHeld())
 	p.Disconnect()
-	require.Eventually(t, func() bool { return p.opts.Generation.Load() == 6 && p.Up() }, soon, tick)
+	require.Eventually(t, func() bool { return p.opts.LastConnection.Load() == 6 && p.Up() }, soon, tick)
 	p.AllowSends(slices.DeleteFunc(old, func(peer string) bool { return slices.Contains(p.Locals(), peer) }))
 	require.True(t, p.SendsHeld())
 

@@ -73,7 +73,7 @@ func withNarrowLink(t *testing.T, rate int, timeout time.Duration, test func(*te
 		}()
 		cfg := config(listener.Addr().String())
 		cfg.RequestTimeout, cfg.MaxReplyBytes = timeout, bulkSize
-		p, err := New(cfg, new(bulky), Options{Log: zap.NewNop(), Metrics: NewMetrics(nil), Generation: new(atomic.Uint64), Network: network.Process(near)})
+		p, err := New(cfg, new(bulky), Options{Log: zap.NewNop(), Metrics: NewMetrics(nil), LastConnection: new(atomic.Uint64), Network: network.Process(near)})
 		require.NoError(t, err)
 		defer p.Close()
 		p.Start()

@@ -40,9 +40,9 @@ type worker struct {
 	// first is true for one worker of each lane. The others connect only while every lane has a
 	// connection, so that the pool is up soon and an unreachable server gets few attempts.
 	first bool
-	// spare is true if the worker connects only on demand, also after it has lost a connection.
-	spare  bool
-	demand chan struct{} // asks this spare worker to connect
+	// onDemand is true if the worker connects only on demand, also after it has lost a connection.
+	onDemand bool
+	demand   chan struct{} // asks this on-demand worker to connect
 	// ready is true while the worker has a connection that takes requests.
 	ready atomic.Bool
 
@@ -87,9 +87,9 @@ func (w *worker) run(ctx context.Context) {
 	}
 }
 
-// awaitDemand waits until a spare worker is needed, or returns false when the pool is closed.
+// awaitDemand waits until an on-demand worker is needed, or returns false when the pool is closed.
 func (w *worker) awaitDemand(ctx context.Context) bool {
-	if w.spare {
+	if w.onDemand {
 		select {
 		case <-w.demand:
 		case <-w.pool.demand[w.lane]:
@@ -330,12 +330,12 @@ func (w *worker) roundTrip(c *Conn, timer *watchdog, r *Request, e *exchange) (R
 	if r.Work > 0 {
 		defer p.timeouts.beginWork(r)()
 	}
-	start, generation := p.timeouts.now(), p.opts.Generation.Load()
+	start, lastConnection := p.timeouts.now(), p.opts.LastConnection.Load()
 	timer.arm(start)
 	response, err := c.exchange(e)
 	timer.disarm()
 	if err == nil {
-		p.continuity.observe(c.number, generation)
+		p.continuity.observe(c.number, lastConnection)
 	}
 	w.observe(r.Name, start, err)
 	return response, err

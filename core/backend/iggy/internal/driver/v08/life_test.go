@@ -72,7 +72,7 @@ func TestStateIsTold(t *testing.T) {
 	c := create(t, small(f.address()), zap.New(core))
 	require.NoError(t, c.Start(t.Context()))
 	defer c.Close()
-	before, changed := c.Generation(), c.Changed()
+	before, changed := c.LastConnection(), c.Changed()
 
 	away.Store(true)
 	f.cut()
@@ -81,7 +81,7 @@ func TestStateIsTold(t *testing.T) {
 	require.Eventually(t, func() bool { return f.count(cmdLogin) > 20 }, soon, tick)
 	away.Store(false)
 	require.Eventually(t, c.Up, soon, tick)
-	require.Greater(t, c.Generation(), before)
+	require.Greater(t, c.LastConnection(), before)
 	require.Equal(t, []string{"connected to the Iggy server", "the Iggy server is unreachable; reconnecting",
 		"reconnected to the Iggy server"}, texts(logs))
 
@@ -160,7 +160,7 @@ func TestOneWriterPerPartition(t *testing.T) {
 }
 
 // Sends use the open connections while the server accepts no more logins.
-func TestSendsNeedNoSpareLogin(t *testing.T) {
+func TestSendsNeedNoFurtherLogin(t *testing.T) {
 	t.Parallel()
 	var refusing atomic.Bool
 	f := newFake(t, func(_ *fake, conn net.Conn, code uint32, _ []byte) (bool, bool) {

@@ -49,7 +49,7 @@ func killAndRestart(t *testing.T, server iggytest.Server) {
 	c := start(t, configFor(server.Address()))
 	topic := topicWith(t, c, 4)
 	for _, end := range []func(){server.Kill, server.Stop} {
-		before := c.Generation()
+		before := c.LastConnection()
 		end()
 		require.Eventually(t, func() bool { return !c.Up() }, soon, tick)
 		// The end of a connection of another lane may have been seen first.
@@ -58,7 +58,7 @@ func killAndRestart(t *testing.T, server iggytest.Server) {
 		}, soon, tick)
 		server.Start()
 		require.Eventually(t, c.Up, soon, tick)
-		require.Greater(t, c.Generation(), before)
+		require.Greater(t, c.LastConnection(), before)
 		for p := range uint32(4) {
 			require.NoError(t, c.send(t.Context(), topic, p, messages(1)))
 		}
@@ -306,7 +306,7 @@ func settle(t *testing.T, server iggytest.Server) {
 	// A server with two shards can list a connection forever, and Settle then waits
 	// for two request timeouts.
 	cfg.RequestTimeout, cfg.MaxBackoff = soon/4, 20*time.Millisecond
-	cfg.Connections.Send, cfg.Connections.Poll = 4, 4 // no spare ones: each round waits for all connections
+	cfg.Connections.Send, cfg.Connections.Poll = 4, 4 // no on-demand ones: each round waits for all connections
 	c := start(t, cfg)
 	topic := topicWith(t, c, 4)
 	executed := 0

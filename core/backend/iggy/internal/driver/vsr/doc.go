@@ -17,7 +17,7 @@
 // that accepts its writes: the "leader" for the metadata, and the "primary" for a partition. A "change" is a write to
 // the metadata. A "barrier" is a write that the driver sends only for its order: once a node has responded to it,
 // that node has applied all earlier writes. A "shard" is a thread of a server, with its own connections and
-// partitions. Package driver defines "unanswered", "settle" and "generation".
+// partitions. Package driver defines "unanswered" and "settle".
 //
 // # Server versions
 //

@@ -28,19 +28,19 @@ type Driver struct {
 	registry       prometheus.Registerer
 	metrics        *pool.Metrics
 
-	nodes      *cluster.Cluster
-	leader     cluster.Route  // of the metadata
-	logs       replicatedLogs // each partition's known end; see replicas.go
-	routes     routes         // each partition's primary on server 0.10; see routes.go
-	lists      topicLists     // the lists of topics that the leader has confirmed; see leader.go
-	staging    staging        // for creations under a temporary name; see leftovers.go
-	prober     prober         // waits for new partitions; see probes.go
-	generation atomic.Uint64
-	emptyLogs  emptyLogs
-	checks     sessionBudget  // limits password checks
-	settler    pool.Settler   // waits for the connection of an unanswered write to end
-	revoker    *revoker       // ends such a write's session; idle with server 0.10
-	stalls     *stallReporter // logs the partitions that stop committing
+	nodes          *cluster.Cluster
+	leader         cluster.Route  // of the metadata
+	logs           replicatedLogs // each partition's known end; see replicas.go
+	routes         routes         // each partition's primary on server 0.10; see routes.go
+	lists          topicLists     // the lists of topics that the leader has confirmed; see leader.go
+	staging        staging        // for creations under a temporary name; see leftovers.go
+	prober         prober         // waits for new partitions; see probes.go
+	lastConnection atomic.Uint64
+	emptyLogs      emptyLogs
+	checks         sessionBudget  // limits password checks
+	settler        pool.Settler   // waits for the connection of an unanswered write to end
+	revoker        *revoker       // ends such a write's session; idle with server 0.10
+	stalls         *stallReporter // logs the partitions that stop committing
 	// storeFailures limits the log lines about failed sends.
 	storeFailures rate.Sometimes
 	// surprises limits the log lines about responses that the driver cannot interpret.
@@ -72,7 +72,7 @@ func New(cfg driver.Config, opts driver.Options) (*Driver, error) {
 	d.metrics = node.NewMetrics(d.Up)
 	var err error
 	d.nodes, err = cluster.New(cfg, d.dialect, pool.Options{
-		Log: d.log, Metrics: d.metrics, Network: opts.Network, Generation: &d.generation, Priority: opts.PriorityStream != "",
+		Log: d.log, Metrics: d.metrics, Network: opts.Network, LastConnection: &d.lastConnection, Priority: opts.PriorityStream != "",
 	})
 	if err == nil {
 		err = d.metrics.Register(d.registry)
@@ -108,8 +108,8 @@ func (d *Driver) Close() {
 // Up implements driver.Driver.
 func (d *Driver) Up() bool { return d.nodes.Up() }
 
-// Generation implements driver.Driver.
-func (d *Driver) Generation() uint64 { return d.generation.Load() }
+// LastConnection implements driver.Driver.
+func (d *Driver) LastConnection() uint64 { return d.lastConnection.Load() }
 
 // pollBytes is the size of an efficient poll. The server reads 1 MiB at a time, or 5 MiB to
 // get a larger batch, and verifies every batch that a poll touches as a whole. Larger polls

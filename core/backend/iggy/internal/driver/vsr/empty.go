@@ -41,8 +41,8 @@ func (s logSize) explains(from iggcon.PollingStrategy, count uint32, current uin
 // confirmEmpty checks an empty response against the partition's statistics. If they do not explain it, confirmEmpty
 // polls again, and returns driver.ErrFailedRead if the messages are still missing.
 func (d *Driver) confirmEmpty(ctx context.Context, p partition, from iggcon.PollingStrategy, count uint32, polled driver.Polled) (driver.Polled, error) {
-	generation := d.Generation()
-	size, ok, clock := d.emptyLogs.get(p, generation)
+	lastConnection := d.LastConnection()
+	size, ok, clock := d.emptyLogs.get(p, lastConnection)
 	if ok && size.current == polled.Current && size.explains(from, count, polled.Current) {
 		return polled, nil
 	}
@@ -59,7 +59,7 @@ func (d *Driver) confirmEmpty(ctx context.Context, p partition, from iggcon.Poll
 		}
 		topic.Partitions, size = []iggcon.PartitionContract{stats}, logSize{stats.CurrentOffset, stats.MessagesCount}
 	}
-	d.emptyLogs.set(p.topic, topic.Partitions, generation, clock)
+	d.emptyLogs.set(p.topic, topic.Partitions, lastConnection, clock)
 	if size.explains(from, count, polled.Current) {
 		return polled, nil
 	}
@@ -100,32 +100,32 @@ type emptyLogs struct {
 }
 
 type emptyLog struct {
-	size       logSize
-	generation uint64 // of the driver when size was read; 0 if size is unknown
-	writtenAt  uint64 // the clock at the last invalidation
+	size           logSize
+	lastConnection uint64 // Driver.LastConnection when size was read; 0 if size is unknown
+	writtenAt      uint64 // the clock at the last invalidation
 }
 
 // get returns a log's cached size. The clock is for a call of set after a miss.
-func (e *emptyLogs) get(p partition, generation uint64) (size logSize, ok bool, clock uint64) {
+func (e *emptyLogs) get(p partition, lastConnection uint64) (size logSize, ok bool, clock uint64) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	logs := e.topics[p.topic]
 	if logs == nil {
 		e.topics[p.topic] = map[uint32]emptyLog{} // from now on, writes are recorded
 	}
-	return logs[p.id].size, logs[p.id].generation == generation, e.clock
+	return logs[p.id].size, logs[p.id].lastConnection == lastConnection, e.clock
 }
 
 // set caches statistics that were requested at a clock value, except for the partitions
 // that were written since.
-func (e *emptyLogs) set(t driver.Topic, partitions []iggcon.PartitionContract, generation, clock uint64) {
+func (e *emptyLogs) set(t driver.Topic, partitions []iggcon.PartitionContract, lastConnection, clock uint64) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	logs := e.topics[t]
 	for _, stats := range partitions {
 		log := logs[stats.Id]
 		if logs != nil && log.writtenAt <= clock && (stats.CurrentOffset == 0 || stats.MessagesCount == 0) {
-			log.size, log.generation = logSize{stats.CurrentOffset, stats.MessagesCount}, generation
+			log.size, log.lastConnection = logSize{stats.CurrentOffset, stats.MessagesCount}, lastConnection
 			logs[stats.Id] = log
 		}
 	}
@@ -143,7 +143,7 @@ func (e *emptyLogs) observe(p partition, polled driver.Polled) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	log := e.topics[p.topic][p.id]
-	uncached := log.generation == 0 // a request for its statistics may be in flight
+	uncached := log.lastConnection == 0 // a request for its statistics may be in flight
 	grown := polled.Current > log.size.current || log.size.messages == 0 && len(polled.Messages) > 0
 	if uncached || grown {
 		e.invalidate(p)

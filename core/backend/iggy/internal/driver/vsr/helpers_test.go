@@ -116,10 +116,10 @@ func (f fixture) restart() { f.startAfter(f.server.Kill) }
 
 func (f fixture) startAfter(kill func()) {
 	f.Helper()
-	before := f.Generation()
+	before := f.LastConnection()
 	kill()
 	f.server.Start()
-	require.Eventually(f, func() bool { return f.Generation() >= before+3 && f.Up() }, patience, tick)
+	require.Eventually(f, func() bool { return f.LastConnection() >= before+3 && f.Up() }, patience, tick)
 }
 
 // awaitPartitions waits until a real server has the files of the topic's partitions, which it creates

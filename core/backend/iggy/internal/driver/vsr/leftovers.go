@@ -30,8 +30,8 @@ import (
 // No request shows such files. But when a running server replaces a partition, it removes the whole directory before
 // it builds the new partition. So the driver creates the topic under a temporary name ("staged"), deletes its
 // partitions and adds them again ("renews" them), all with the same server process. Only then does it rename the
-// topic. Whenever the server or the gateway stops, a topic with its final name thus has clean directories. Staged
-// topics that a failure has left are deleted by a later creation in their stream (a "sweep").
+// topic. Whenever the server or the gateway stops, a topic with its final name thus has clean directories. A staged
+// topic that a failure has left is a "leftover", which a later creation in its stream deletes.
 //
 // The renewal is skipped if the driver has known the server since it was new, and the server has not restarted. On
 // any other server, the driver cannot know which IDs were in use before, because native clients delete topics too.
@@ -45,7 +45,7 @@ import (
 const (
 	// maxRenewals limits how often the renewal is repeated because the server may have restarted during it.
 	maxRenewals = 5
-	// maxStagings limits how often a creation starts over because of other gateways' sweeps.
+	// maxStagings limits how often a creation starts over because other gateways delete its staged topic.
 	maxStagings = 10
 	// stallTimeout is how long awaitBuilt waits for one partition on a responding server, in addition to the expected
 	// work for all partitions.
@@ -56,11 +56,11 @@ const (
 )
 
 var (
-	errRestarting   = driver.Reason("the Iggy server may have restarted while it created the topic")
-	errStalled      = driver.Reason("the Iggy server makes no progress with the topic's partitions; its own log says why")
-	errSwept        = errors.New("another gateway has taken a new topic for a leftover, and deleted it")
-	errOffsetStored = fmt.Errorf("%w: it has stored an invalid consumer offset", errUnexpected)
-	errNotErased    = errors.New("the Iggy server has not yet removed the files of a topic")
+	errRestarting       = driver.Reason("the Iggy server may have restarted while it created the topic")
+	errStalled          = driver.Reason("the Iggy server makes no progress with the topic's partitions; its own log says why")
+	errTakenForLeftover = errors.New("another gateway has taken a new topic for a leftover, and deleted it")
+	errOffsetStored     = fmt.Errorf("%w: it has stored an invalid consumer offset", errUnexpected)
+	errNotErased        = errors.New("the Iggy server has not yet removed the files of a topic")
 )
 
 // leavesFiles reports whether the server needs the protection, which only a single server 0.9 does. Server 0.10 knows
@@ -70,9 +70,9 @@ func (d *Driver) leavesFiles() bool { return d.dialect == codec.V09 && !d.nodes.
 
 // staging is the driver's state for staged creations.
 type staging struct {
-	active sync.Map // has the driver.Topic of each creation in progress, which a sweep must spare
-	// swept has the streams in which no failed creation has left a topic, as far as the driver knows.
-	swept sync.Map
+	active sync.Map // has the driver.Topic of each creation in progress, which deleteLeftovers must keep
+	// clean has the streams in which no failed creation has left a topic, as far as the driver knows.
+	clean sync.Map
 	// renames is true once the driver has seen that this server really renames topics.
 	renames atomic.Bool
 	// failures limits the log lines about topics without the protection.
@@ -104,7 +104,8 @@ func (e unsupportedError) Error() string {
 // caller need not settle it.
 func stepError(step string, err error) error {
 	switch u := driver.AsUnanswered(err); {
-	// A rejection counts as unexpected too, unless it says that the staged topic is missing, as after a sweep.
+	// A rejection counts as unexpected too, unless it says that the staged topic is missing, as after another gateway
+	// has taken it for a leftover.
 	case errors.Is(err, errUnexpected), u == nil && driver.Code(err) != 0 && !isMissingPartition(err):
 		return unsupportedError{step, err}
 	case u != nil:
@@ -138,12 +139,12 @@ func (d server09) RehearseCreation(ctx context.Context, t driver.Topic, s driver
 	return d.createStaged(ctx, creation{topic: t, partitions: s.Partitions, options: options, rehearsal: true})
 }
 
-// createStaged creates a topic whose directories hold nothing of an earlier one. Another gateway's sweep may delete
-// the staged topic, which it cannot tell from a leftover. createStaged then starts over. It does not sweep again,
+// createStaged creates a topic whose directories hold nothing of an earlier one. Another gateway may delete the
+// staged topic, which it cannot tell from a leftover. createStaged then starts over. It does not delete leftovers again,
 // which could in turn delete the other gateway's staged topic.
 func (d *Driver) createStaged(ctx context.Context, c creation) error {
 	for range maxStagings {
-		if err := d.stage(ctx, c); !errors.Is(err, errSwept) {
+		if err := d.stage(ctx, c); !errors.Is(err, errTakenForLeftover) {
 			return err
 		}
 	}
@@ -158,11 +159,11 @@ func (d *Driver) stage(ctx context.Context, c creation) (err error) {
 	defer func() {
 		d.forget(staged)
 		d.staging.active.Delete(staged)
-		if err != nil && !errors.Is(err, errSwept) {
-			d.staging.swept.Delete(t.Stream)
+		if err != nil && !errors.Is(err, errTakenForLeftover) {
+			d.staging.clean.Delete(t.Stream)
 		}
 	}()
-	if err := d.sweep(ctx, t.Stream); err != nil {
+	if err := d.deleteLeftovers(ctx, t.Stream); err != nil {
 		return stepError("delete unfinished topics", err)
 	}
 	first, began := min(c.partitions, partitionsPerRequest), time.Now()
@@ -173,20 +174,20 @@ func (d *Driver) stage(ctx context.Context, c creation) (err error) {
 		}
 		return stepError("create a topic with a temporary name", err)
 	}
-	generation, err := d.preparePartitions(ctx, staged, c, first)
+	lastConnection, err := d.preparePartitions(ctx, staged, c, first)
 	if err == nil {
 		err = d.rename(ctx, staged, t)
 	}
 	switch {
 	case err == nil:
-		d.logs.created(t, began, generation)
+		d.logs.created(t, began, lastConnection)
 	case isMissingPartition(err):
 		if err := d.DeleteTopic(ctx, staged); err != nil && !driver.IsMissing(err) { // it may lack only a partition
 			return stepError("delete an unfinished topic", err)
 		}
-		return errSwept
+		return errTakenForLeftover
 	// In these cases the staged topic is deleted at once. After any other error the server is in trouble, and the
-	// topic is left to the next sweep.
+	// topic is left to the next creation.
 	case driver.Code(err) != 0, ctx.Err() != nil, errors.As(err, new(unsupportedError)):
 		_ = d.DeleteTopic(context.WithoutCancel(ctx), staged)
 	}
@@ -194,8 +195,8 @@ func (d *Driver) stage(ctx context.Context, c creation) (err error) {
 }
 
 // preparePartitions adds the remaining partitions to a staged topic that has its first ones, and renews them all.
-// The generation is that of renewPartitions.
-func (d *Driver) preparePartitions(ctx context.Context, staged driver.Topic, c creation, first uint32) (generation uint64, err error) {
+// It returns the same connection number as renewPartitions.
+func (d *Driver) preparePartitions(ctx context.Context, staged driver.Topic, c creation, first uint32) (lastConnection uint64, err error) {
 	err = d.grow(ctx, staged, first, c.partitions)
 	if driver.AsUnanswered(err) != nil {
 		return 0, stepError("add a new topic's partitions", err)
@@ -203,8 +204,8 @@ func (d *Driver) preparePartitions(ctx context.Context, staged driver.Topic, c c
 	if err != nil {
 		return 0, err
 	}
-	generation, err = d.renewPartitions(ctx, staged, c)
-	return generation, stepError("replace a new topic's partitions", err)
+	lastConnection, err = d.renewPartitions(ctx, staged, c)
+	return lastConnection, stepError("replace a new topic's partitions", err)
 }
 
 // mayRejectName reports whether a code may be a rejection of the temporary name, and not of the topic's settings.
@@ -230,9 +231,9 @@ func (d *Driver) rename(ctx context.Context, staged, t driver.Topic) error {
 	return nil
 }
 
-// sweep deletes the staged topics that earlier attempts have left in a stream.
-func (d *Driver) sweep(ctx context.Context, stream string) error {
-	if _, swept := d.staging.swept.Swap(stream, true); swept {
+// deleteLeftovers deletes the staged topics that earlier attempts have left in a stream.
+func (d *Driver) deleteLeftovers(ctx context.Context, stream string) error {
+	if _, clean := d.staging.clean.Swap(stream, true); clean {
 		return nil
 	}
 	topics, err := d.listTopics(ctx, stream)
@@ -248,15 +249,15 @@ func (d *Driver) sweep(ctx context.Context, stream string) error {
 }
 
 // renewPartitions deletes all partitions of a staged topic and adds them again, unless no leftover files are
-// possible. If the server may have restarted meanwhile, it starts over. It returns a Driver.Generation that belongs
+// possible. If the server may have restarted meanwhile, it starts over. It returns the number of a connection
 // to the server process which has built the partitions.
-func (d *Driver) renewPartitions(ctx context.Context, t driver.Topic, c creation) (generation uint64, err error) {
+func (d *Driver) renewPartitions(ctx context.Context, t driver.Topic, c creation) (lastConnection uint64, err error) {
 	count, server := c.partitions, d.nodes.Nodes()[0]
 	for range maxRenewals {
-		generation = d.Generation()
+		lastConnection = d.LastConnection()
 		err = d.awaitBuilt(ctx, t, count) // the server removes no directory of a partition that it has not built
 		if !c.rehearsal && server.KnowsAllDeletions() {
-			return generation, err
+			return lastConnection, err
 		}
 		for left := count; left > 0 && err == nil; left -= min(left, partitionsPerRequest) {
 			n := min(left, partitionsPerRequest)
@@ -270,8 +271,8 @@ func (d *Driver) renewPartitions(ctx context.Context, t driver.Topic, c creation
 		}
 		// The server cannot have restarted if no connection was opened meanwhile. Otherwise RunsSince has to show
 		// that.
-		if err != nil || generation == d.Generation() || server.RunsSince(ctx, generation) {
-			return generation, err
+		if err != nil || lastConnection == d.LastConnection() || server.RunsSince(ctx, lastConnection) {
+			return lastConnection, err
 		}
 	}
 	return 0, driver.Unavailable(errRestarting)

@@ -107,7 +107,7 @@ func TestCrashAtEveryRequestOfACreation(t *testing.T) {
 }
 
 // Gateways share the stream of a topic's bases, and create the first generation of the journal at the same time.
-func TestCreationSurvivesTheSweepOfAnotherGateway(t *testing.T) {
+func TestCreationSurvivesBeingTakenForALeftover(t *testing.T) {
 	for _, code := range []uint32{storeOffset, wiretest.DeletePartitions, wiretest.CreatePartitions, wiretest.UpdateTopic} {
 		t.Run(fmt.Sprint(code), func(t *testing.T) {
 			f, server := fake(t, iggytest.V09)
@@ -121,7 +121,7 @@ func TestCreationSurvivesTheSweepOfAnotherGateway(t *testing.T) {
 			<-held.Struck()
 			require.NoError(t, other.CreateTopic(t.Context(), driver.Topic{Stream: topic.Stream, Name: "second"}, smallSegments))
 
-			// The first gateway must not answer with a sweep of its own, or the two would take turns.
+			// The first gateway must not delete leftovers again, or the two would take turns.
 			busy := driver.StagedPrefix + "of the other"
 			require.NoError(t, other.change(t.Context(), pool.NameCreateTopic, codec.CreateTopic(topic.Stream, busy, 1, nil), 1))
 			held.Release()

@@ -10,7 +10,7 @@ import (
 )
 
 const (
-	// probesPerLogin is how many probes justify a spare connection, whose login is costly for the server.
+	// probesPerLogin is how many probes justify an on-demand connection, whose login is costly for the server.
 	probesPerLogin = 8
 	// probesPerRound limits how many partitions one probe waits for, so that a slow server is seen to make progress.
 	probesPerRound = 64

@@ -51,11 +51,11 @@ func TestAnyFailedProbeIsTheResult(t *testing.T) {
 	}
 }
 
-// Probes open spare connections, which must not look like a restart of the server.
+// Probes open on-demand connections, which must not look like a restart of the server.
 func TestNewConnectionIsToldFromARestart(t *testing.T) {
 	f, _ := fake(t, iggytest.V09)
-	node, before := f.nodes.Nodes()[0], f.Generation()
-	f.generation.Add(1)
+	node, before := f.nodes.Nodes()[0], f.LastConnection()
+	f.lastConnection.Add(1)
 	require.Eventually(t, func() bool { return node.RunsSince(t.Context(), before) }, patience, tick)
 	f.restart()
 	f.retry(func() error { _, err := f.Topic(t.Context(), topic); return err })

@@ -18,16 +18,16 @@ import (
 
 // readBack checks a send that the server has confirmed at an offset.
 func (d *Driver) readBack(ctx context.Context, p partition, offset uint64) error {
-	readable, generation := &d.logs.get(p).readable, d.Generation()
+	readable, lastConnection := &d.logs.get(p).readable, d.LastConnection()
 	// No check is needed if the server cannot have restarted since the last one: either no connection has been opened
 	// since then, or a single server is known to have kept running.
-	if since := readable.Load(); since == generation || !d.nodes.Replicated() && d.nodes.Nodes()[0].SameServerSince(since) {
+	if since := readable.Load(); since == lastConnection || !d.nodes.Replicated() && d.nodes.Nodes()[0].SameServerSince(since) {
 		return nil
 	}
 	polled, err := d.Poll(driver.WithCause(context.WithoutCancel(ctx), driver.CauseReadBack), p.topic, p.id, iggcon.OffsetPollingStrategy(offset), 1)
 	if err == nil {
 		polled.Release()
-		readable.Store(generation)
+		readable.Store(lastConnection)
 		return nil
 	}
 	if errors.Is(err, driver.ErrFailedRead) {

@@ -22,9 +22,9 @@ func TestNewTopicIsReadBackOnlyAfterARestart(t *testing.T) {
 		return readBacks(t, registry) - before
 	}
 	for attempt := 0; ; attempt++ { // until the pool has opened no connection meanwhile
-		created, generation := driver.Topic{Stream: topic.Stream, Name: fmt.Sprint("new-", attempt)}, f.Generation()
+		created, lastConnection := driver.Topic{Stream: topic.Stream, Name: fmt.Sprint("new-", attempt)}, f.LastConnection()
 		require.NoError(t, f.CreateTopic(t.Context(), created, driver.TopicSettings{Partitions: 1, Retention: driver.KeepAll}))
-		if n := readBacksOfASend(created); f.Generation() == generation {
+		if n := readBacksOfASend(created); f.LastConnection() == lastConnection {
 			require.Zero(t, n)
 			f.restart()
 			require.EqualValues(t, 1, readBacksOfASend(created))

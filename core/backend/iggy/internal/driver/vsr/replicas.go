@@ -15,7 +15,7 @@ import (
 // replicatedLog is what the driver knows about a partition. readable is for readBack. The other fields are for
 // barriers and clusters.
 type replicatedLog struct {
-	// readable is the generation in which a send was last read back, or the topic was created.
+	// readable is Driver.LastConnection as of the last read-back of a send, or of the creation of the topic.
 	readable atomic.Uint64
 	route    cluster.Route
 	stall    stall
@@ -60,9 +60,9 @@ type replicatedLogs struct {
 }
 
 type replicatedTopic struct {
-	created    time.Time
-	generation uint64 // of the driver at that time
-	logs       map[uint32]*replicatedLog
+	created        time.Time
+	lastConnection uint64 // Driver.LastConnection at that time
+	logs           map[uint32]*replicatedLog
 }
 
 func (r *replicatedLogs) get(p partition) *replicatedLog {
@@ -75,16 +75,16 @@ func (r *replicatedLogs) get(p partition) *replicatedLog {
 	}
 	if t.logs[p.id] == nil {
 		t.logs[p.id] = &replicatedLog{barrier: make(chan struct{}, 1), created: t.created}
-		t.logs[p.id].readable.Store(t.generation)
+		t.logs[p.id].readable.Store(t.lastConnection)
 	}
 	return t.logs[p.id]
 }
 
-// created starts afresh for a topic that did not exist at the given time and generation.
-func (r *replicatedLogs) created(t driver.Topic, at time.Time, generation uint64) {
+// created starts afresh for a topic that did not exist at the given time and Driver.LastConnection.
+func (r *replicatedLogs) created(t driver.Topic, at time.Time, lastConnection uint64) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.topics[t] = replicatedTopic{created: at, generation: generation}
+	r.topics[t] = replicatedTopic{created: at, lastConnection: lastConnection}
 }
 
 // forget drops a topic that no longer exists.

@@ -104,11 +104,11 @@ func eachProxied(t *testing.T, test func(proxied)) {
 // lose makes the proxy hold a request of write. It returns write's error when the driver has reconnected.
 func (f proxied) lose(operation uint32, write func() error) *driver.Unanswered {
 	f.Helper()
-	before := f.Generation()
+	before := f.LastConnection()
 	f.proxy.operation.Store(operation)
 	err := write()
 	require.NotNil(f, driver.AsUnanswered(err), "%v", err)
-	require.Eventually(f, func() bool { return f.Generation() > before && f.Up() }, patience, tick)
+	require.Eventually(f, func() bool { return f.LastConnection() > before && f.Up() }, patience, tick)
 	return driver.AsUnanswered(err)
 }
 
@@ -171,9 +171,9 @@ func recreateBeforeLateDeletion(f proxied) {
 	f.requirePartitions(2)
 }
 
-func TestLateDeletionSparesRecreatedTopic(t *testing.T) { eachProxied(t, recreateBeforeLateDeletion) }
+func TestLateDeletionKeepsRecreatedTopic(t *testing.T) { eachProxied(t, recreateBeforeLateDeletion) }
 
-func TestLateDeletionSparesRecreatedTopicOfCluster(t *testing.T) {
+func TestLateDeletionKeepsRecreatedTopicOfCluster(t *testing.T) {
 	t.Parallel()
 	iggytest.EachCluster(t, func(t *testing.T, c iggytest.Cluster) { recreateBeforeLateDeletion(newProxied(t, c.Address())) })
 }

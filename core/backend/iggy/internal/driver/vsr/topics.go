@@ -172,12 +172,12 @@ func (d *Driver) optionsOf(ctx context.Context, t driver.Topic, s driver.TopicSe
 // createPlain creates a topic under its own name.
 func (d *Driver) createPlain(ctx context.Context, t driver.Topic, partitions uint32, options codec.Options) error {
 	first := min(partitions, partitionsPerRequest)
-	began, generation := time.Now(), d.Generation()
+	began, lastConnection := time.Now(), d.LastConnection()
 	err := d.change(ctx, pool.NameCreateTopic, codec.CreateTopic(t.Stream, t.Name, first, options), first)
 	if err != nil {
 		return err
 	}
-	d.logs.created(t, began, generation)
+	d.logs.created(t, began, lastConnection)
 	if err = d.grow(ctx, t, first, partitions); err == nil {
 		err = d.version.awaitReplaced(ctx, t, 0, partitions)
 	}

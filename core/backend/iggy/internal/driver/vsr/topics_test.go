@@ -75,7 +75,7 @@ func TestConcurrentTopicChangesTakeEffectOnce(t *testing.T) {
 
 func TestDeferredTopicChangesAreRepeatedOn09(t *testing.T) {
 	f, server := fake(t, iggytest.V09)
-	ctx, generation := t.Context(), f.Generation()
+	ctx, lastConnection := t.Context(), f.LastConnection()
 	for _, code := range []uint32{wiretest.UpdateTopic, wiretest.CreatePartitions, wiretest.DeleteTopic, wiretest.CreateTopic} {
 		deferred := server.Inject(standintest.Fault{Code: code, Kind: standintest.Refuse, Status: 57, Times: 3})
 		defer func() { require.Equal(t, 3, deferred.Hits()) }()
@@ -84,7 +84,7 @@ func TestDeferredTopicChangesAreRepeatedOn09(t *testing.T) {
 	require.NoError(t, f.AddPartitions(ctx, topic, 1))
 	require.NoError(t, f.DeleteTopic(ctx, topic))
 	require.NoError(t, f.CreateTopic(ctx, topic, driver.TopicSettings{Partitions: 1, Retention: driver.KeepAll}))
-	require.Equal(t, generation, f.Generation(), "only the same session may repeat a request")
+	require.Equal(t, lastConnection, f.LastConnection(), "only the same session may repeat a request")
 }
 
 func TestRefusedRepetitionProvesNothingOn09(t *testing.T) {

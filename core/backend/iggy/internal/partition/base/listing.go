@@ -58,7 +58,7 @@ func (s *Store) checkEncryption(ctx context.Context, stream string) error {
 	return err
 }
 
-// ListAfter returns the partition's bases in Iggy, the latest generation first. It uses the cached list if the request
+// ListAfter returns the partition's bases in Iggy, the latest first. It uses the cached list if the request
 // for that began after the time after.
 func (s *Store) ListAfter(ctx context.Context, after time.Time) ([]rewrite.Name, error) {
 	at, err := s.topic(rewrite.Name{})
@@ -83,5 +83,5 @@ func (s *Store) ListAfter(ctx context.Context, after time.Time) ([]rewrite.Name,
 			}
 		}
 	}
-	return slices.SortedFunc(slices.Values(l.names[s.Partition.ID.Index]), func(a, b rewrite.Name) int { return cmp.Compare(b.Generation, a.Generation) }), nil
+	return slices.SortedFunc(slices.Values(l.names[s.Partition.ID.Index]), func(a, b rewrite.Name) int { return cmp.Compare(b.Serial, a.Serial) }), nil
 }

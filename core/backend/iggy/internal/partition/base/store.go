@@ -66,14 +66,14 @@ func (s *Store) topic(name rewrite.Name) (driver.Topic, error) {
 	return driver.Topic{Stream: t.BaseStream(), Name: name.String()}, nil
 }
 
-// NewName returns the name for a new base. Its generation is above that of after, and above those of all the
+// NewName returns the name for a new base. Its Serial is above that of after, and above those of all the
 // partition's bases in Iggy. For those, any list will do that was requested after the time listed.
 func (s *Store) NewName(ctx context.Context, after rewrite.Name, cut int64, listed time.Time) (rewrite.Name, error) {
 	names, err := s.ListAfter(ctx, listed)
-	if len(names) > 0 && names[0].Generation > after.Generation {
+	if len(names) > 0 && names[0].Serial > after.Serial {
 		after = names[0]
 	}
-	return rewrite.Name{Partition: s.Partition.ID.Index, Generation: after.Generation + 1, Cut: cut, Nonce: rand.Uint64()}, err // #nosec G404 -- no secret
+	return rewrite.Name{Partition: s.Partition.ID.Index, Serial: after.Serial + 1, Cut: cut, Nonce: rand.Uint64()}, err // #nosec G404 -- no secret
 }
 
 // Delete deletes a base, if it exists. If the server can leave a deleted topic's files behind, Delete erases the

@@ -30,7 +30,7 @@ import (
 //
 // The more topics a stream has, the more a check costs, so large checks are paced by the bytes of their responses. An
 // "urgent" topic, whose end a consumer has reached, gets a far higher rate. The other, "routine" checks can wait,
-// because the readers of those topics still have records to fetch.
+// because the consumers of those topics still have records to fetch.
 
 const (
 	// MinPollInterval is the shortest time between two rounds of checks, which applies after a native client has
@@ -66,8 +66,8 @@ const (
 // Source is where the statistics of topics come from.
 type Source struct {
 	Server driver.Storage
-	// Generation is driver.Driver.Generation.
-	Generation func() uint64
+	// LastConnection is driver.Driver.LastConnection.
+	LastConnection func() uint64
 	// StaleReads is true if a response can come from a node that lags. SoleWriter promises that no native client
 	// writes.
 	StaleReads, SoleWriter bool
@@ -111,8 +111,8 @@ func (t *Stats) Follow() {
 	}
 }
 
-// FollowEnd is like Follow, for a reader that has reached the end of a partition. It makes the topic urgent. Watchers
-// alone would not show such a reader, because its Fetch does not wait while another topic has records for it.
+// FollowEnd is like Follow, for a consumer that has reached the end of a partition. It makes the topic urgent. Watchers
+// alone would not show such a consumer, because its Fetch does not wait while another topic has records for it.
 func (t *Stats) FollowEnd() {
 	if !t.reached.Load() {
 		t.reached.Store(true)

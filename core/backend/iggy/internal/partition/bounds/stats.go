@@ -55,7 +55,7 @@ type Stats struct {
 
 	// followed is true while the poller checks the topic. Readers set used, and the poller clears it in each round.
 	followed, used atomic.Bool
-	// reached is like used, for readers that were at the end of a partition.
+	// reached is like used, for consumers that were at the end of a partition.
 	reached atomic.Bool
 	// current is true if the topic is followed and its last check succeeded.
 	current atomic.Bool
@@ -81,7 +81,7 @@ type Stats struct {
 	// described has the topic's totals from its last statistics. listed has the latest totals, from those or a
 	// listing.
 	described, listed iggcon.Topic
-	generation        uint64 // the driver's generation before the last statistics were requested
+	lastConnection    uint64 // Source.LastConnection before the last statistics were requested
 	// reports[i] is what the last statistics said about the partition reportedFor[i].
 	reports     []report
 	reportedFor []*Tracker
@@ -108,7 +108,7 @@ func (t *Stats) SetPartitions(partitions []*Tracker) { t.tracked.Store(&partitio
 
 func (t *Stats) partitions() []*Tracker { return *t.tracked.Load() }
 
-// AssumeEmpty spares a new topic with many partitions a poll for each. It records them as empty, but at a time so long
+// AssumeEmpty saves a new topic with many partitions a poll for each. It records them as empty, but at a time so long
 // ago that those bounds have expired. One request for the statistics then confirms them all. With SoleWriter it does
 // nothing, because readers would use the assumed end without that confirmation.
 func (t *Stats) AssumeEmpty() {
@@ -150,7 +150,7 @@ func (t *Stats) watched() bool {
 }
 
 // urgent reports whether a late check would delay a consumer, or make it poll for itself. That is so if no successful
-// check is current, if a reader has recently reached the end of a partition, or if one is waiting there.
+// check is current, if a consumer has recently reached the end of a partition, or if one is waiting there.
 func (t *Stats) urgent(now time.Time) bool {
 	return !t.current.Load() || now.Sub(t.reachedAt) < Linger || t.watched()
 }
@@ -247,7 +247,7 @@ func (t *Stats) explains(listed *iggcon.Topic, partitions []*Tracker) bool {
 	switch {
 	// The last statistics are no basis: they left a question open, were for other partitions, or may be from before a
 	// restart of the server.
-	case t.unexplained, !slices.Equal(t.reportedFor, partitions), t.generation != t.Generation():
+	case t.unexplained, !slices.Equal(t.reportedFor, partitions), t.lastConnection != t.LastConnection():
 		return false
 	case *listed == t.listed:
 		return true
@@ -266,7 +266,7 @@ func (t *Stats) explains(listed *iggcon.Topic, partitions []*Tracker) bool {
 // describe requests the topic statistics, and doubts the partitions that have changed. It reports whether a native
 // client has written to a watched partition. The caller holds mu.
 func (t *Stats) describe(ctx context.Context, partitions []*Tracker) (native bool, err error) {
-	began, generation := time.Now(), t.Generation()
+	began, lastConnection := time.Now(), t.LastConnection()
 	known := make([]message.Position, len(partitions))
 	for i, p := range partitions {
 		known[i] = p.Positions().End
@@ -303,7 +303,7 @@ func (t *Stats) describe(ctx context.Context, partitions []*Tracker) (native boo
 	}
 	t.described, t.listed = details.Topic, details.Topic
 	t.reports, t.reportedFor = reports, partitions
-	t.generation = generation
+	t.lastConnection = lastConnection
 	t.statistics.Store(&details.Partitions)
 	t.reconcile(partitions)
 	t.checkedAt.Store(&began)

@@ -246,10 +246,10 @@ func (f *Batches) fetch(ctx context.Context, at, until int64, bytes float64) (dr
 func (f *Batches) batchesFor(bytes float64) int64 {
 	const (
 		tolerance = 0.125 // both sizes are estimates, so a batch that nearly fits counts
-		spare     = 8     // batches of room that are left for the partitions that are polled at the same time
+		leftFree  = 8     // batches of room that are left for the partitions that are polled at the same time
 	)
 	mean := f.Sizes.Mean()
-	if float64(f.AheadRoom()) >= bytes+spare*mean {
+	if float64(f.AheadRoom()) >= bytes+leftFree*mean {
 		return int64(math.Ceil(bytes / mean))
 	}
 	return int64(bytes/mean + tolerance)

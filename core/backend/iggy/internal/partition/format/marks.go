@@ -9,7 +9,7 @@ import (
 )
 
 // A partition remembers up to this many marks from reads and from writes. The two lists are separate, so that a busy
-// writer does not push out the marks of slow readers.
+// writer does not push out the marks of slow consumers.
 const (
 	maxReadMarks    = 128
 	maxWrittenMarks = 32

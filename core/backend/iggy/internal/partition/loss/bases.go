@@ -97,7 +97,7 @@ func (b BaseFacts) laterBases(q *inquiry, sound bool) []rewrite.Name {
 		list.About = CachedBaseNames
 	}
 	return slices.DeleteFunc(slices.Clone(q.ask(list).Names), func(name rewrite.Name) bool {
-		isLater := name.Generation > b.Base.Name.Generation
+		isLater := name.Serial > b.Base.Name.Serial
 		logHasItsRecords := routine && name.Cut <= b.TailOffset
 		return !isLater || logHasItsRecords
 	})
@@ -139,7 +139,7 @@ type Journal struct {
 
 // diagnose finds a stored loss, and also a base that is gone. A leader notices the latter only when it reads the base.
 func (j Journal) diagnose(q *inquiry) Verdict {
-	current := func(name rewrite.Name) bool { return name.Generation >= j.Base.Name.Generation } // a rewrite may have replaced it meanwhile
+	current := func(name rewrite.Name) bool { return name.Serial >= j.Base.Name.Serial } // a rewrite may have replaced it meanwhile
 	switch {
 	case j.Lineage.Lost:
 		return Shortfall{}.report()

@@ -66,7 +66,7 @@ type Answer struct {
 	Message     logend.Landmark // the zero value if there is none
 	IsPadding   bool            // the message was added by PadLog
 	Time        uint64          // in µs, or 0 if it is unknown
-	Names       []rewrite.Name  // the latest generation first
+	Names       []rewrite.Name  // the latest first
 	Base        rewrite.Base
 	UnusableErr error // why there is no Base
 }

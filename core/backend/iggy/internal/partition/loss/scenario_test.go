@@ -29,8 +29,8 @@ import (
 //
 // LINEAGE is what the gateway remembers: [began=] [last=] [lost-from=] [noticed=]. LOG is the messages in Iggy,
 // log=(...). A message is a letter for its ID, its position and optionally its time, as in a0 or b7@90. The
-// letter p is padding. BASES is the bases in Iggy, complete=(...) and incomplete=(...), each as generation:cut.
-// The base in the journal has generation 1, and the server's time is 100.
+// letter p is padding. BASES is the bases in Iggy, complete=(...) and incomplete=(...), each as serial:cut.
+// The base in the journal has serial number 1, and the server's time is 100.
 //
 // A command prints each question, which would be a request, and then the verdict.
 func TestScenarios(t *testing.T) {
@@ -106,7 +106,7 @@ func (s *scenario) before() logend.PollStart {
 
 func (s *scenario) base() rewrite.Base {
 	if cut := s.number("cut"); cut > 0 {
-		return rewrite.Base{Name: rewrite.Name{Generation: 1, Cut: cut}, Cut: cut}
+		return rewrite.Base{Name: rewrite.Name{Serial: 1, Cut: cut}, Cut: cut}
 	}
 	return rewrite.Base{}
 }
@@ -140,15 +140,15 @@ func (s *scenario) facts() Facts {
 	return b
 }
 
-// names returns the bases in Iggy, the latest generation first.
+// names returns the bases in Iggy, the latest first.
 func (s *scenario) names(lists ...[]string) (names []rewrite.Name) {
 	for _, text := range slices.Concat(lists...) {
 		var name rewrite.Name
-		_, err := fmt.Sscanf(text, "%d:%d", &name.Generation, &name.Cut)
+		_, err := fmt.Sscanf(text, "%d:%d", &name.Serial, &name.Cut)
 		require.NoError(s, err)
 		names = append(names, name)
 	}
-	slices.SortFunc(names, func(a, b rewrite.Name) int { return cmp.Compare(b.Generation, a.Generation) })
+	slices.SortFunc(names, func(a, b rewrite.Name) int { return cmp.Compare(b.Serial, a.Serial) })
 	return names
 }
 
@@ -166,7 +166,7 @@ func (s *scenario) answer(q Question) (a Answer, _ error) {
 	case FreshBaseNames:
 		what, a.Names = "the bases as of now", s.names(s.complete, s.incomplete)
 	case BaseDescription:
-		what, a.Base = fmt.Sprintf("base %d:%d", q.Name.Generation, q.Name.Cut), rewrite.Base{Name: q.Name, Cut: q.Name.Cut}
+		what, a.Base = fmt.Sprintf("base %d:%d", q.Name.Serial, q.Name.Cut), rewrite.Base{Name: q.Name, Cut: q.Name.Cut}
 		if slices.Contains(s.names(s.incomplete), q.Name) {
 			a = Answer{UnusableErr: errors.New("incomplete")}
 		}
@@ -179,9 +179,9 @@ func (s *scenario) answer(q Question) (a Answer, _ error) {
 }
 
 func describe(v Verdict) string {
-	next := fmt.Sprintf("base %d with cut %d", v.NextBase.Name.Generation, v.NextBase.Cut)
+	next := fmt.Sprintf("base %d with cut %d", v.NextBase.Name.Serial, v.NextBase.Cut)
 	if !v.NextBase.Exists() {
-		next = fmt.Sprint("no base after generation ", v.NextBase.Name.Generation)
+		next = fmt.Sprint("no base after serial ", v.NextBase.Name.Serial)
 	}
 	switch s := v.Shortfall; {
 	case v.Step == PadLog:

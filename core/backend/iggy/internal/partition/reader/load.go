@@ -17,17 +17,17 @@ import (
 
 const (
 	// maxPollCount limits the messages of a poll, however small they are. maxAheadCount is the limit for a poll ahead
-	// of a reader, which can serve several reads.
+	// of a consumer, which can serve several reads.
 	maxPollCount  = 10_000
 	maxAheadCount = 4 * maxPollCount
-	// maxPieces limits the number of batches that are built from a poll ahead of a reader.
+	// maxPieces limits the number of batches that are built from a poll ahead of a consumer.
 	maxPieces = 256
 	// FillBytes limits a poll that is enlarged because its messages shrink when they become batches; see CountFor.
 	FillBytes = 2 << 20
 	// A poll stops before a run of cached batches only if their messages would take minRunBytes in the response. A
 	// shorter run is polled again, which is cheaper than a second request for what follows it.
 	minRunBytes = 128 << 10
-	// A load is cached for the readers at the end only if tailBursts times the rest of the log would fit their part of
+	// A load is cached for the consumers at the end only if tailBursts times the rest of the log would fit their part of
 	// the cache. That leaves room for several bursts of native messages.
 	tailBursts = 4
 	// MinPrefetchBudget is the smallest cache that has room for reading ahead.
@@ -103,14 +103,14 @@ func (s *loads) end(l *load) {
 // polled is the response to a load's poll.
 type polled struct {
 	driver.Polled
-	next       int64 // the offset after what it covers; see format.Loader
-	generation int   // the cache's generation before the poll, which shows whether it has been cleared since
+	next          int64 // the offset after what it covers; see format.Loader
+	invalidations int   // the cache's count before the poll, which shows whether it has been cleared since
 }
 
 // poll is the first step of a load. It may pass over the gaps that begin before until.
 func (p *Reader) poll(ctx context.Context, l *load, until int64) (response polled, err error) {
 	defer close(l.polled)
-	response.generation = p.Cache.Generation()
+	response.invalidations = p.Cache.Invalidations()
 	response.Polled, response.next, err = p.Format.Fetch(driver.WithCause(ctx, driver.CauseRead), l.first, until, int(l.next-l.first))
 	return response, err
 }
@@ -123,15 +123,15 @@ func (r *read) build(ctx context.Context, response polled, from int64, room int)
 }
 
 // keep is the last step of a load, and caches the batches. Each gets a class, by which the cache decides what to
-// evict: it is at the tail of the log, behind its reader, or ahead of it. The reader has got the offsets before taken.
+// evict: it is at the tail of the log, behind its consumer, or ahead of it. That one has got the offsets before taken.
 func (r *read) keep(response polled, batches []batchcache.Batch, taken int64) {
 	p := r.p
 	tailed, nearEnd := p.endReachedPlusOne.Load(), p.fitsTail(tailBursts*(r.end-response.next))
 	for i := range batches {
 		switch b := &batches[i]; {
-		// tailed-1 is the log end offset that a reader has last reached, and 0 means that none has.
+		// tailed-1 is the log end offset that a consumer has last reached, and 0 means that none has.
 		case tailed > 0 && batches[0].BaseOffset >= tailed-1 && nearEnd:
-			b.Class = batchcache.Tail // these batches were appended after a reader had reached the end
+			b.Class = batchcache.Tail // these batches were appended after a consumer had reached the end
 		case b.BaseOffset < taken:
 			b.Class = batchcache.Behind
 		default:
@@ -139,7 +139,7 @@ func (r *read) keep(response polled, batches []batchcache.Batch, taken int64) {
 		}
 	}
 	if p.Partition.CheckServed() == nil { // otherwise they may be those of a new topic of the same name
-		p.Cache.AddRebuilt(r.view, response.generation, batches)
+		p.Cache.AddRebuilt(r.view, response.invalidations, batches)
 	}
 	for _, b := range batches {
 		b.Buffer.Release()
@@ -209,12 +209,12 @@ func (r *read) firstMissing(at, limit int64) (first, until int64) {
 	}
 }
 
-// aheadCount returns how many of the available offsets to poll ahead of the reader. It is 0 if
+// aheadCount returns how many of the available offsets to poll ahead of the consumer. It is 0 if
 // the cache has no room for a useful part.
 func (r *read) aheadCount(available int64) int64 {
 	p := r.p
 	needed := int64(p.CountFor(r.req.MaxBytes, available))
-	// A larger poll than the next read needs is more efficient. But the batches are sized for this reader, so one with
+	// A larger poll than the next read needs is more efficient. But the batches are sized for this consumer, so one with
 	// a small MaxBytes must not fill the cache with thousands of tiny batches.
 	efficientBytes := min(p.PollBytes, maxPieces*int64(format.PieceBytes(r.req.MaxBytes)))
 	efficient := min(p.offsetsIn(efficientBytes), p.offsetsOf(maxAheadCount), available)

@@ -36,7 +36,7 @@ func (s *Segments) raise(ctx context.Context, keep message.Position, valid func(
 	}
 	// A deletion that has to wait gets here in every round. Do not store the same pin again if the server has it,
 	// because each write leaves a node that lags further behind.
-	if pin := s.pin(); s.confirmed == (confirmation{pin.Keep, s.Generation()}) {
+	if pin := s.pin(); s.confirmed == (confirmation{pin.Keep, s.LastConnection()}) {
 		offset, present, err := s.Caps.Segments.Pinned(ctx, s.Partition.IggyTopic, s.Partition.Index)
 		if err != nil || present && offset == pin.Offset() {
 			return err
@@ -49,11 +49,11 @@ func (s *Segments) raise(ctx context.Context, keep message.Position, valid func(
 func (s *Segments) store(ctx context.Context, valid func() bool) error {
 	s.confirmed = confirmation{}
 	return s.request(ctx, valid, func() error {
-		pin, generation := s.pin(), s.Generation()
+		pin, lastConnection := s.pin(), s.LastConnection()
 		err := s.Caps.Segments.Pin(ctx, s.Partition.IggyTopic, s.Partition.Index, pin.Offset())
 		if err == nil {
 			end := s.Bounds.Snapshot().End
-			s.confirmed = confirmation{pin.Keep, generation}
+			s.confirmed = confirmation{pin.Keep, lastConnection}
 			s.pinnedAt = min(cmp.Or(s.pinnedAt, end), end)
 		}
 		return err
@@ -84,7 +84,7 @@ func (s *Segments) replicas(ctx context.Context, first bool) ([]logstart.Replica
 func (s *Segments) stillUnpinned(ctx context.Context, keep message.Position) error {
 	pin := s.pin()
 	// Unless the server is known to have a pin that reaches keep, Delete has to store one first.
-	if !pin.Pinned || pin.Keep < keep || s.confirmed != (confirmation{pin.Keep, s.Generation()}) {
+	if !pin.Pinned || pin.Keep < keep || s.confirmed != (confirmation{pin.Keep, s.LastConnection()}) {
 		return nil
 	}
 	replicas, err := s.replicas(ctx, false)
@@ -124,7 +124,7 @@ func (s *Segments) Tend(ctx context.Context) error {
 	if !pin.Pinned || s.Caps.Segments == nil || s.Bounds.Snapshot().Refusal != nil {
 		return nil
 	}
-	if s.confirmed != (confirmation{pin.Keep, s.Generation()}) {
+	if s.confirmed != (confirmation{pin.Keep, s.LastConnection()}) {
 		if err := s.restore(ctx); err != nil {
 			return err
 		}

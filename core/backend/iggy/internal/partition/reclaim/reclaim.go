@@ -65,9 +65,9 @@ type Segments struct {
 	IggyLog   *stored.Log
 	Offsets   format.Locator
 	Gate      *recovery.Gate
-	// Generation is driver.Driver.Generation.
-	Generation func() uint64
-	Now        func() time.Time
+	// LastConnection is driver.Driver.LastConnection.
+	LastConnection func() uint64
+	Now            func() time.Time
 
 	// confirmed is the pin that this leader has last stored on the server, or the zero value.
 	confirmed confirmation
@@ -75,11 +75,11 @@ type Segments struct {
 	pinnedAt message.Position
 }
 
-// confirmation is a pin that the server was known to have in one generation of the driver. In a later generation, the
+// confirmation is a pin that the server was known to have at one value of LastConnection. After a newer connection, the
 // server may have restarted without it.
 type confirmation struct {
-	keep       message.Position
-	generation uint64
+	keep           message.Position
+	lastConnection uint64
 }
 
 // Sample counts the sealed segments, which are all but the last, and returns the log's bounds at that time. After

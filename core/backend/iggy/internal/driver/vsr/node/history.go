@@ -38,8 +38,8 @@ func (h *history) add(session uint64) {
 // so that no restart has interrupted the removal of files. false means unknown. The proof has two parts: at one of the
 // pool's logins nothing had been deleted yet, and the same process has responded ever since.
 //
-// SameServerSince takes a generation, which is a value of the counter Options.Generation. Each login's connection
-// raises that counter by one, so the count of logins in blank serves as a generation. That holds only for a pool that
+// SameServerSince takes a connection's number, from the counter Options.LastConnection. Each login's connection
+// raises that counter by one, so the count of logins in blank serves as such a number. That holds only for a pool that
 // does not share the counter with other pools.
 func (p *Pool) KnowsAllDeletions() bool {
 	p.history.mu.Lock()

@@ -81,15 +81,15 @@ func (p *Pool) Do(ctx context.Context, r Request) (Response, error) {
 	return Response(response), err
 }
 
-// RunsSince reports whether the server has kept running since a generation. Unlike SameServerSince, it sends a ping
-// if that is unknown, as it is just after a spare connection was opened. A response on a connection of that
-// generation or an earlier one is proof, because a restart would have broken the connection.
-func (p *Pool) RunsSince(ctx context.Context, generation uint64) bool {
-	if p.SameServerSince(generation) {
+// RunsSince reports whether the server has kept running since a connection was opened. Unlike SameServerSince, it sends
+// a ping if that is unknown, as it is just after an on-demand connection was opened. A response on the given connection
+// or an earlier one is proof, because a restart would have broken that connection.
+func (p *Pool) RunsSince(ctx context.Context, connection uint64) bool {
+	if p.SameServerSince(connection) {
 		return true
 	}
 	response, err := p.Pool.Do(ctx, pool.Request{Frame: p.Ping(), Name: pool.NamePing, Lane: pool.Admin})
-	return err == nil && (response.Connection <= generation || p.SameServerSince(generation))
+	return err == nil && (response.Connection <= connection || p.SameServerSince(connection))
 }
 
 // Login authenticates on a separate connection and logs out. The server replicates a

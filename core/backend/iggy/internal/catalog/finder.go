@@ -28,13 +28,13 @@ const (
 	hangTime, hangMemory = time.Second, 5 * time.Second
 )
 
-// Reader looks topics up in a cache, and decides when the cache needs a refresh. Both Catalog and Subscriber embed one,
+// Finder looks topics up in a cache, and decides when the cache needs a refresh. Both Catalog and Subscriber embed one,
 // and supply the refresh. It is safe for concurrent use.
-type Reader struct {
+type Finder struct {
 	server driver.Driver
 	caps   driver.Capabilities
 	tasks  *tasks.Group
-	// refresh brings the cache up to date, and calls cache.confirm. The Reader runs one at a time.
+	// refresh brings the cache up to date, and calls cache.confirm. The Finder runs one at a time.
 	refresh func(context.Context) error
 	// maxAge and missAge are the constants of those names in a Catalog. A Subscriber has other values.
 	maxAge, missAge time.Duration
@@ -46,8 +46,8 @@ type Reader struct {
 	sizing *semaphore.Weighted // one request for sizes at a time
 }
 
-func newReader(server driver.Driver, tasks *tasks.Group, refresh func(context.Context) error) *Reader {
-	return &Reader{
+func newFinder(server driver.Driver, tasks *tasks.Group, refresh func(context.Context) error) *Finder {
+	return &Finder{
 		server: server, caps: server.Capabilities(), tasks: tasks, refresh: refresh,
 		maxAge: maxAge, missAge: missAge, sizing: semaphore.NewWeighted(1),
 		cache: cache{names: map[string]*Topic{}, ids: map[uuid.UUID]*Topic{}},
@@ -55,14 +55,14 @@ func newReader(server driver.Driver, tasks *tasks.Group, refresh func(context.Co
 }
 
 // Cached returns the topics in the cache, sorted by name. The caller must not modify the slice.
-func (c *Reader) Cached() []*Topic { return c.cache.all() }
+func (c *Finder) Cached() []*Topic { return c.cache.all() }
 
 // TopicCount returns the number of topics in a stream as of the last refresh, including those
 // that Kafka clients do not see.
-func (c *Reader) TopicCount(stream string) int { return c.cache.count(stream) }
+func (c *Finder) TopicCount(stream string) int { return c.cache.count(stream) }
 
 // ReplicationFactor implements backend.Replication.
-func (c *Reader) ReplicationFactor(id uuid.UUID) (factor int16, perTopic bool) {
+func (c *Finder) ReplicationFactor(id uuid.UUID) (factor int16, perTopic bool) {
 	if !c.caps.TopicReplicas {
 		return 0, false
 	}
@@ -73,7 +73,7 @@ func (c *Reader) ReplicationFactor(id uuid.UUID) (factor int16, perTopic bool) {
 }
 
 // TopicOf implements metastore.Topics.
-func (c *Reader) TopicOf(p backend.Partition) (name string, exists bool) {
+func (c *Finder) TopicOf(p backend.Partition) (name string, exists bool) {
 	t := c.cache.get(p.Topic)
 	if t == nil || p.Index < 0 || p.Index >= t.Info.Partitions {
 		return "", false
@@ -83,7 +83,7 @@ func (c *Reader) TopicOf(p backend.Partition) (name string, exists bool) {
 
 // CheckPartition returns nil if a partition exists, without a request if it is cached. It
 // returns backend.ErrUnknownTopic, backend.ErrUnknownPartition or the error of a refresh.
-func (c *Reader) CheckPartition(ctx context.Context, p backend.Partition) error {
+func (c *Finder) CheckPartition(ctx context.Context, p backend.Partition) error {
 	t, err := c.lookup(ctx, p.Topic)
 	if err != nil {
 		return err
@@ -105,7 +105,7 @@ func (c *Reader) CheckPartition(ctx context.Context, p backend.Partition) error 
 
 // lookup returns a cached topic at once, and refreshes a stale cache in the background.
 // For an unknown or invalidated topic it waits for a refresh.
-func (c *Reader) lookup(ctx context.Context, id uuid.UUID) (*Topic, error) {
+func (c *Finder) lookup(ctx context.Context, id uuid.UUID) (*Topic, error) {
 	if id == uuid.Nil {
 		return nil, backend.ErrUnknownTopic
 	}
@@ -127,18 +127,18 @@ func (c *Reader) lookup(ctx context.Context, id uuid.UUID) (*Topic, error) {
 }
 
 // tooOldForHit reports whether a cache of this age needs a refresh even for a lookup that finds its topic.
-func (c *Reader) tooOldForHit(age time.Duration) bool {
+func (c *Finder) tooOldForHit(age time.Duration) bool {
 	return age > c.maxAge && age > min(time.Duration(c.cache.size())*agePerTopic, maxHitAge)
 }
 
 // missesSince returns the time from which a refresh proves that a topic is missing. It counts from the request's
 // arrival, so that one refresh serves all lookups of a request that names many unknown topics.
-func (c *Reader) missesSince(ctx context.Context) time.Time {
+func (c *Finder) missesSince(ctx context.Context) time.Time {
 	return storage.Arrival(ctx).Add(-c.missAge)
 }
 
 // cached returns a topic from the cache, or backend.ErrUnknownTopic.
-func (c *Reader) cached(id uuid.UUID) (*Topic, error) {
+func (c *Finder) cached(id uuid.UUID) (*Topic, error) {
 	if t := c.cache.get(id); t != nil {
 		return t, nil
 	}
@@ -147,13 +147,13 @@ func (c *Reader) cached(id uuid.UUID) (*Topic, error) {
 
 // Invalidate makes the next lookup of a topic wait for a refresh. Call it when the server
 // does not know the topic or a partition, or when a log is not as expected.
-func (c *Reader) Invalidate(id uuid.UUID) {
+func (c *Finder) Invalidate(id uuid.UUID) {
 	c.cache.invalidate(id)
 	c.refreshInBackground()
 }
 
 // Topic implements backend.Topics.
-func (c *Reader) Topic(ctx context.Context, name string) (backend.Topic, error) {
+func (c *Finder) Topic(ctx context.Context, name string) (backend.Topic, error) {
 	t := c.cache.byName(name)
 	if t != nil && c.tooOldForHit(c.cache.age()) {
 		c.tryRefresh(ctx)
@@ -171,7 +171,7 @@ func (c *Reader) Topic(ctx context.Context, name string) (backend.Topic, error) 
 }
 
 // TopicByID implements backend.Topics.
-func (c *Reader) TopicByID(ctx context.Context, id uuid.UUID) (backend.Topic, error) {
+func (c *Finder) TopicByID(ctx context.Context, id uuid.UUID) (backend.Topic, error) {
 	if t, _, age := c.cache.byID(id); t != nil && c.tooOldForHit(age) {
 		c.tryRefresh(ctx)
 	}
@@ -183,7 +183,7 @@ func (c *Reader) TopicByID(ctx context.Context, id uuid.UUID) (backend.Topic, er
 }
 
 // AllTopics implements backend.Topics.
-func (c *Reader) AllTopics(ctx context.Context) ([]backend.Topic, error) {
+func (c *Finder) AllTopics(ctx context.Context) ([]backend.Topic, error) {
 	if c.cache.age() > c.maxAge {
 		c.tryRefresh(ctx)
 	}
@@ -197,7 +197,7 @@ func (c *Reader) AllTopics(ctx context.Context) ([]backend.Topic, error) {
 
 // Recent returns the topics as they were at most a second ago. The caller must not modify
 // the slice.
-func (c *Reader) Recent(ctx context.Context) ([]*Topic, error) {
+func (c *Finder) Recent(ctx context.Context) ([]*Topic, error) {
 	if err := c.Refresh(ctx, time.Now().Add(-c.maxAge)); err != nil {
 		return nil, err
 	}
@@ -206,10 +206,10 @@ func (c *Reader) Recent(ctx context.Context) ([]*Topic, error) {
 
 // Refresh returns the result of a refresh that began at notBefore or later. Concurrent
 // callers share one.
-func (c *Reader) Refresh(ctx context.Context, notBefore time.Time) error {
+func (c *Finder) Refresh(ctx context.Context, notBefore time.Time) error {
 	called := time.Now()
 	for {
-		r, err := c.cache.join(notBefore, c.server.Generation(), c.startRefresh)
+		r, err := c.cache.join(notBefore, c.server.LastConnection(), c.startRefresh)
 		if r == nil {
 			return err
 		}
@@ -232,17 +232,17 @@ func (c *Reader) Refresh(ctx context.Context, notBefore time.Time) error {
 }
 
 // refreshInBackground starts a refresh, unless one has just succeeded or failed.
-func (c *Reader) refreshInBackground() {
-	_, _ = c.cache.join(time.Now().Add(-c.missAge), c.server.Generation(), c.startRefresh)
+func (c *Finder) refreshInBackground() {
+	_, _ = c.cache.join(time.Now().Add(-c.missAge), c.server.LastConnection(), c.startRefresh)
 }
 
 // tryRefresh waits briefly for a refresh. The caller uses the cache either way.
-func (c *Reader) tryRefresh(ctx context.Context) {
+func (c *Finder) tryRefresh(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, refreshWait)
 	defer cancel()
 	_ = c.Refresh(ctx, time.Now().Add(-c.maxAge))
 }
 
-func (c *Reader) startRefresh(r *refresh) bool {
+func (c *Finder) startRefresh(r *refresh) bool {
 	return c.tasks.Go(func(ctx context.Context) { c.cache.finish(r, c.refresh(ctx)) })
 }
