@@ -16,6 +16,8 @@
 //   - A topic's "state" is all that the journal stores under its Kafka topic ID, such as configs, committed offsets and
 //     transactions.
 //   - An "entry" is the journal's record that ties a Kafka topic ID to the Iggy topic in a slot (identity.go).
+//   - A "description" is the journal's value from which a Subscriber builds a topic: its name, configs and listing
+//     (description.go).
 //   - A topic is "served" if Kafka clients see it, and "hidden" if it exists in Iggy but cannot be served.
 //   - State is "kept" while its topic is absent without proof that it was deleted (kept.go).
 //   - "Overrides" are the configs that are set on a topic, as opposed to defaults. They are "pending" from just before

@@ -74,9 +74,10 @@ type Subscriber struct {
 func NewSubscriber(deps SubscriberDeps) *Subscriber {
 	s := &Subscriber{deps: deps, loaded: map[uuid.UUID][]byte{}}
 	s.Finder = newFinder(deps.Server, deps.Tasks, func(ctx context.Context) error { return s.ask(ctx, false) })
-	// The cache never gets too old, because Load brings every change. But a miss always needs a call to the controller:
-	// the client may have just learned of the topic from another gateway.
-	s.maxAge, s.missAge, s.failsFast = math.MaxInt64, 0, true
+	s.maxAge = math.MaxInt64 // a cached topic never gets too old, because Load brings every change
+	// A miss always needs a call to the controller: the client may have just learned of the topic from another gateway.
+	s.missAge = 0
+	s.failsFast = true
 	return s
 }
 
@@ -102,7 +103,12 @@ func (s *Subscriber) ask(ctx context.Context, withTotals bool) error {
 // Load updates the cache after the given journal keys have changed. It reads the topics whose description or
 // assignments are among the keys, or all topics if keys is nil. It passes those topics to update just before lookups
 // see them. It does no I/O, and calls must not overlap.
+//
+// A topic's assignments name the leaders of its partitions. The cache does not hold them, but update has to open and
+// close partitions when they change. So update also gets a topic of which only the assignments have changed.
 func (s *Subscriber) Load(keys []string, update func(Changes)) error {
+	// If Iggy has failed to save a topic change, every gateway must stop writing. Only the controller changes topics,
+	// and so only it sees that failure. It tells the others through KeyUnsaved.
 	_, unsaved := s.deps.Meta.Get(metastore.KeyUnsaved)
 	s.deps.Guard.ControllerUnsaved.Store(unsaved)
 	newDefaults, err := s.loadDefaults(keys)

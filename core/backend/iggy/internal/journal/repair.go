@@ -19,7 +19,7 @@ func (j *Journal) startRepair(ctx context.Context) error {
 	j.holder.held.Doubt()
 	j.opts.Log.Warn("the Iggy server has lost the end of the journal; rewriting it from memory",
 		zap.String("stream", j.opts.Stream), zap.String("topic", j.log.at.Name), zap.Uint64("end", j.log.next))
-	j.write.repairs++
+	j.write.repairs++ // lengthens the pause in repairFailed
 	l, err := j.reopen(ctx, missing(j.write.entries))
 	if err != nil {
 		if outcomeOf(err) == writeFenced || errors.As(err, new(*OwnedError)) {
@@ -46,6 +46,15 @@ func (j *Journal) repairFailed(ctx context.Context, err error) {
 
 // reopen returns what the server has left of the current generation, with the content from memory. It
 // claims that log again if the server has lost our claim.
+//
+// Another gateway may be opening the journal meanwhile. Both must compete for the lease in the same log, so reopen chooses
+// the generation as Open does: the newest marked one, and then the successors that seals name. Say that our generation 5
+// has recently replaced 4, and a power failure has cut both:
+//
+//   - 5 still has its mark. The repair is in 5.
+//   - 5 has lost its mark, and 4 its seal. So 4 is current again, and the repair is in 4.
+//   - 5 has lost its mark, but 4 still has its seal. That leads back to 5, and the repair is in 5.
+//   - Another gateway has claimed that log since, or has even sealed it in favor of its own 6. The journal is lost.
 func (j *Journal) reopen(ctx context.Context, entries []*entry) (*topicLog, error) {
 	remains, err := j.rereadMarked(ctx, entries)
 	// If the server has lost the mark, remains is an earlier generation, which may be sealed. Move on to its successor

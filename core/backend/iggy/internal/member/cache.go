@@ -80,8 +80,8 @@ func (c *cache) apply(commits protocol.FetchResponse) error {
 	return nil
 }
 
-// publish makes c.latest visible to other goroutines, calls changed, and then wakes those who wait for the position. keys lists
-// what has changed, and is nil after a snapshot.
+// publish makes c.latest visible to other goroutines, calls changed, and then wakes those who wait for the position.
+// keys lists what has changed, and is nil after a snapshot.
 func (c *cache) publish(at cursor, keys []string) {
 	next := &cacheState{content: c.latest.Clone()}
 	if keys == nil || slices.ContainsFunc(keys, inView) {

@@ -49,7 +49,10 @@ func (p *Partition) setTopic(t *catalog.Topic) {
 	switch isMirror := p.source() != ""; {
 	case isMirror && !wasMirror:
 		p.bounds.History.BeginImports()
-		p.mirror.pending.Store(&transition{above: leaderepoch.Next(0, p.env.Now()) - 1})
+		// The records stay in epoch 0, but the partition's current epoch must not be below any that its source can have
+		// used. Epochs follow the clock, so it has to be at least the one that the clock gives now.
+		byClock := leaderepoch.Next(0, p.env.Now())
+		p.mirror.pending.Store(&transition{above: byClock - 1})
 	case wasMirror && !isMirror:
 		p.mirror.pending.Store(&transition{promotes: true, above: p.bounds.History.Current()})
 	}
@@ -180,8 +183,11 @@ func (l *Logs) Settle(ctx context.Context, ids []backend.Partition, mirrored boo
 	for _, id := range ids {
 		workers.Go(func() error {
 			p, err := l.Get(ctx, id)
+			// Get refuses a partition that has lost records, until an operator accepts the loss. Settle needs no
+			// records, so that is an error only if it has kept Get from completing a transition.
 			if _, refused := errors.AsType[loss.Refusal](err); refused {
-				if p = l.find(id); p != nil && p.mirror.pending.Load() == nil { // the refusal holds up no transition
+				p = l.find(id)
+				if p != nil && p.mirror.pending.Load() == nil {
 					err = nil
 				}
 			}

@@ -34,7 +34,7 @@ func checkArrivals(ctx context.Context, s *scratch) error {
 	if err := s.send(ctx, 0, payloads("a")...); err != nil {
 		return err
 	}
-	if err := s.expect(ctx, iggcon.FirstPollingStrategy(), 1, 0, 0); err != nil {
+	if err := s.expect(ctx, iggcon.FirstPollingStrategy(), 1, response{current: 0, offsets: []uint64{0}}); err != nil {
 		return err
 	}
 	ctx, cancel := context.WithCancel(ctx)

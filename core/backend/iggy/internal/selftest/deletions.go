@@ -20,7 +20,8 @@ import (
 // that deletes too much needs some time to show it.
 const deletionTime = 300 * time.Millisecond
 
-// fill stores the offsets 0 and 1 in one segment, 2 in the next, and 3 in the active one.
+// fill stores the offsets 0 and 1 in one segment, 2 in the next, and 3 in the active one. The comments below write that
+// as [0 1] [2] [3].
 func (s *scratch) fill(ctx context.Context) error {
 	full := strings.Repeat("x", segmentSize)
 	return steps(
@@ -41,8 +42,8 @@ func (s *scratch) awaitThreeSegments(ctx context.Context) error {
 	})
 }
 
-// deleteSegments asks for a number of segments, and expects exactly the given offsets to stay.
-func (s *scratch) deleteSegments(ctx context.Context, count uint32, left ...uint64) error {
+// deleteSegments asks the server to delete count segments, and expects exactly the offsets in left to stay.
+func (s *scratch) deleteSegments(ctx context.Context, count uint32, left []uint64) error {
 	return steps(
 		func() error { return s.server.Capabilities().Segments.DeleteSegments(ctx, s.topic, 0, count) },
 		func() error {
@@ -55,15 +56,17 @@ func (s *scratch) deleteSegments(ctx context.Context, count uint32, left ...uint
 			})
 		},
 		func() error { return backoff.Sleep(ctx, deletionTime) },
-		func() error { return s.expect(ctx, iggcon.OffsetPollingStrategy(0), 10, left[len(left)-1], left...) },
+		func() error {
+			return s.expect(ctx, iggcon.OffsetPollingStrategy(0), wholeLog, response{current: left[len(left)-1], offsets: left})
+		},
 	)
 }
 
 func checkSegments(ctx context.Context, s *scratch) error {
 	return steps(
 		func() error { return s.fill(ctx) },
-		func() error { return s.deleteSegments(ctx, 1, 2, 3) },
-		func() error { return s.deleteSegments(ctx, 5, 3) },
+		func() error { return s.deleteSegments(ctx, 1, []uint64{2, 3}) }, // [0 1] goes
+		func() error { return s.deleteSegments(ctx, 5, []uint64{3}) },    // [2] goes, but never the active segment
 	)
 }
 
@@ -99,16 +102,16 @@ func (s *scratch) pin(ctx context.Context, keep message.Position, end uint64) er
 func checkPin(ctx context.Context, s *scratch) error {
 	return steps(
 		func() error { return s.fill(ctx) },
-		func() error { return s.pin(ctx, 2, 4) },
-		func() error { return s.deleteSegments(ctx, 2, 2, 3) }, // one too many, like a late request
+		func() error { return s.pin(ctx, 2, 4) },                         // keep [2] [3]
+		func() error { return s.deleteSegments(ctx, 2, []uint64{2, 3}) }, // one too many, like a late request: only [0 1] goes
 		// Add another segment first. Raising the pin may complete the earlier deletion, and a backup node of a
 		// cluster refuses a request that has nothing left to delete.
 		func() error { return s.send(ctx, 4, payloads(strings.Repeat("x", segmentSize))...) },
 		func() error { return s.send(ctx, 5, payloads("c")...) },
-		func() error { return s.awaitThreeSegments(ctx) },
-		func() error { return s.pin(ctx, 5, 6) },
-		func() error { return s.deleteSegments(ctx, 2, 5) },
-		func() error { return s.pin(ctx, 4, 6) }, // an accepted loss lowers it
+		func() error { return s.awaitThreeSegments(ctx) },             // [2] [3 4] [5]
+		func() error { return s.pin(ctx, 5, 6) },                      // keep only [5]
+		func() error { return s.deleteSegments(ctx, 2, []uint64{5}) }, // [2] and [3 4] go
+		func() error { return s.pin(ctx, 4, 6) },                      // an accepted loss lowers it
 	)
 }
 
@@ -132,7 +135,7 @@ func checkCopies(ctx context.Context, s *scratch) error {
 			if err := eventually(ctx, func() error { return eraser.Erase(ctx, base.topic) }); err != nil {
 				return fmt.Errorf("purge: %w", err)
 			}
-			return base.expect(ctx, iggcon.FirstPollingStrategy(), 10, 0)
+			return base.expect(ctx, iggcon.FirstPollingStrategy(), wholeLog, response{current: 0})
 		},
 	)
 }

@@ -38,6 +38,8 @@ func checkIncarnations(ctx context.Context, s *scratch) error {
 			}
 			return refused(ctx, "a send to the old partition", gone, func() error { _, err := old.trySend(ctx, 0, payloads("d")...); return err })
 		},
-		func() error { return s.expect(ctx, iggcon.FirstPollingStrategy(), 10, 1, 0, 1) },
+		func() error {
+			return s.expect(ctx, iggcon.FirstPollingStrategy(), wholeLog, response{current: 1, offsets: []uint64{0, 1}})
+		},
 	)
 }

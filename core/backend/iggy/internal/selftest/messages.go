@@ -64,21 +64,23 @@ func checkOffsets(ctx context.Context, s *scratch) error {
 		func() error { return s.send(ctx, 0, messages...) },
 		func() error { return s.send(ctx, 2, messages...) }, // as after a lost response
 		func() error { return s.send(ctx, 4, payloads("c")...) },
-		func() error { return s.expect(ctx, iggcon.FirstPollingStrategy(), 10, 4, 0, 1, 2, 3, 4) },
+		func() error {
+			return s.expect(ctx, iggcon.FirstPollingStrategy(), wholeLog, response{current: 4, offsets: []uint64{0, 1, 2, 3, 4}})
+		},
 	)
 }
 
 func checkPolls(ctx context.Context, s *scratch) error {
 	from := iggcon.OffsetPollingStrategy
 	return steps(
-		func() error { return s.expect(ctx, from(0), 10, 0) },
+		func() error { return s.expect(ctx, from(0), wholeLog, response{current: 0}) },
 		func() error { return s.send(ctx, 0, payloads("a", "b", "c")...) },
-		func() error { return s.expect(ctx, pastEnd, 1, 2) },
+		func() error { return s.expect(ctx, pastEnd, 1, response{current: 2}) },
 		func() error { return s.send(ctx, 3, payloads("d", "e")...) },
-		func() error { return s.expect(ctx, from(1), 1, 4, 1) },
-		func() error { return s.expect(ctx, from(2), 2, 4, 2, 3) },
-		func() error { return s.expect(ctx, from(4), 10, 4, 4) },
-		func() error { return s.expect(ctx, from(5), 10, 4) },
+		func() error { return s.expect(ctx, from(1), 1, response{current: 4, offsets: []uint64{1}}) },
+		func() error { return s.expect(ctx, from(2), 2, response{current: 4, offsets: []uint64{2, 3}}) },
+		func() error { return s.expect(ctx, from(4), wholeLog, response{current: 4, offsets: []uint64{4}}) },
+		func() error { return s.expect(ctx, from(5), wholeLog, response{current: 4}) },
 	)
 }
 
@@ -100,7 +102,7 @@ func checkTimestamps(ctx context.Context, s *scratch) error {
 	if first == 0 || second <= first {
 		return fmt.Errorf("two sends got the append times %d and %d", first, second)
 	}
-	return s.expect(ctx, iggcon.TimestampPollingStrategy(second), 1, 1, 1)
+	return s.expect(ctx, iggcon.TimestampPollingStrategy(second), 1, response{current: 1, offsets: []uint64{1}})
 }
 
 func checkBarrier(ctx context.Context, s *scratch) error {
@@ -111,6 +113,8 @@ func checkBarrier(ctx context.Context, s *scratch) error {
 		sync, // of an empty log
 		func() error { return s.send(ctx, 0, payloads("a", "b")...) },
 		sync,
-		func() error { return s.expect(ctx, iggcon.FirstPollingStrategy(), 10, 1, 0, 1) },
+		func() error {
+			return s.expect(ctx, iggcon.FirstPollingStrategy(), wholeLog, response{current: 1, offsets: []uint64{0, 1}})
+		},
 	)
 }

@@ -72,8 +72,17 @@ func (s *scratch) poll(ctx context.Context, partition uint32, from iggcon.Pollin
 	return polled, err
 }
 
-// expect polls, and checks the partition's current offset and the offsets of the messages.
-func (s *scratch) expect(ctx context.Context, from iggcon.PollingStrategy, count uint32, current uint64, offsets ...uint64) error {
+// wholeLog is a count for expect that exceeds the messages which it has to return.
+const wholeLog = 10
+
+// response is what a poll should return.
+type response struct {
+	current uint64   // the offset of the partition's last message, or 0 if it has none
+	offsets []uint64 // those of the returned messages
+}
+
+// expect polls partition 0 for up to count messages, and checks the response.
+func (s *scratch) expect(ctx context.Context, from iggcon.PollingStrategy, count uint32, want response) error {
 	polled, err := s.poll(ctx, 0, from, count)
 	if err != nil {
 		return err
@@ -82,8 +91,8 @@ func (s *scratch) expect(ctx context.Context, from iggcon.PollingStrategy, count
 	for i := range polled.Messages {
 		got[i] = polled.Messages[i].Header.Offset
 	}
-	if polled.Current != current || !slices.Equal(got, offsets) {
-		return fmt.Errorf("a poll returned the offsets %v and the current offset %d instead of %v and %d", got, polled.Current, offsets, current)
+	if polled.Current != want.current || !slices.Equal(got, want.offsets) {
+		return fmt.Errorf("a poll returned the offsets %v and the current offset %d instead of %v and %d", got, polled.Current, want.offsets, want.current)
 	}
 	return nil
 }

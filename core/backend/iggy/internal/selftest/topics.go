@@ -109,9 +109,11 @@ func checkRecreation(ctx context.Context, s *scratch) error {
 		func() error { return s.send(ctx, 0, payloads("a", "b")...) },
 		func() error { return s.server.DeleteTopic(ctx, s.topic) },
 		func() error { return s.create(ctx) },
-		func() error { return s.expect(ctx, iggcon.FirstPollingStrategy(), 10, 0) },
+		func() error { return s.expect(ctx, iggcon.FirstPollingStrategy(), wholeLog, response{current: 0}) },
 		func() error { return s.send(ctx, 0, payloads("c")...) },
-		func() error { return s.expect(ctx, iggcon.FirstPollingStrategy(), 10, 0, 0) },
+		func() error {
+			return s.expect(ctx, iggcon.FirstPollingStrategy(), wholeLog, response{current: 0, offsets: []uint64{0}})
+		},
 		func() error {
 			return eventually(ctx, func() error {
 				details, err := s.server.Topic(ctx, s.topic)
@@ -137,6 +139,8 @@ func checkReplicas(ctx context.Context, s *scratch) error {
 			return err
 		},
 		func() error { return single.send(ctx, 0, payloads("a", "b")...) },
-		func() error { return single.expect(ctx, iggcon.FirstPollingStrategy(), 10, 1, 0, 1) },
+		func() error {
+			return single.expect(ctx, iggcon.FirstPollingStrategy(), wholeLog, response{current: 1, offsets: []uint64{0, 1}})
+		},
 	)
 }

@@ -21,7 +21,8 @@ type Node struct {
 	leftAt time.Time
 	// laggingSince is zero unless Lag is in effect.
 	laggingSince time.Time
-	// partitionsSince is zero unless LagInPartitions is in effect.
+	// partitionsSince is zero unless LagInPartitions is in effect, which holds back only the partitions' logs, and not
+	// the metadata.
 	partitionsSince time.Time
 	// wasLeader and wasPrimary are what a node that is cut off believes itself to be.
 	wasLeader, wasPrimary bool
@@ -57,8 +58,9 @@ func (n *Node) change(apply func()) {
 	if n.connected() {
 		n.leftAt, n.wasLeader, n.wasPrimary = time.Now(), c.leader == n, c.primary == n
 	}
-	// A node that is connected after the change applies deletions with the offsets that it had before (see
-	// deletions.go).
+	// A real node that returns can catch up with the metadata, which has the deletions of segments, before it catches up
+	// with the partitions' logs, which have the consumer offsets that limit them. To imitate that, the node applies the
+	// deletions against the offsets that it had before this change. partitionHorizon is the time of those (deletions.go).
 	horizon := n.partitionHorizon()
 	apply()
 	if n.connected() {

@@ -22,7 +22,12 @@
 // An idle connection sends a ping about every two seconds, and on Iggy 0.8 so does a busy one. A connection normally
 // has only one request in flight, so a request that arrives during a ping waits for the ping's response.
 //
-// There is one exception, on Iggy 0.8 and 0.9, which respond to a ping before they begin the next request. If the
+// # Pipelining
+//
+// Slow connections make two exceptions to that rule. One is a write's follow-up (Request.FollowUp), which is sent
+// directly behind the write if the connection's last round trip took 200 ms or more.
+//
+// The other is on Iggy 0.8 and 0.9, which respond to a ping before they begin the next request. If the
 // connection's last round trip took 200 ms or more, but less than half of the request timeout, one request may be sent
 // behind an unanswered ping (worker.pingAhead). On 0.8, a slow network gains from that only with
 // tcp.socket.nodelay = true in the server's configuration, because Nagle's algorithm holds back the second response.

@@ -1,18 +1,17 @@
 package pool
 
 import (
-	"cmp"
 	"context"
-	"errors"
 	"math/rand/v2"
-	"slices"
 	"sync/atomic"
 	"time"
 
-	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/transport"
 	"github.com/iggykafka/gateway/internal/util/backoff"
 )
+
+// This file is how a worker gets and replaces its connection. serve.go has what it does while it is connected, and
+// execute.go how it carries out one request.
 
 const (
 	firstBackoff = 20 * time.Millisecond
@@ -21,13 +20,6 @@ const (
 	firstRefusedBackoff, refusedBackoff = 2 * time.Second, 5 * time.Second
 	// stableAfter is how long a connection must last to reset the backoff.
 	stableAfter = time.Second
-	// firstRepeat and maxRepeat limit the pause before a Pending request is repeated.
-	firstRepeat, maxRepeat = 2 * time.Millisecond, 200 * time.Millisecond
-	// pingInterval is how long a connection is idle before a ping. A server that verifies heartbeats
-	// may drop a client after 6 s.
-	pingInterval = 2 * time.Second
-	// slowRequest is the duration of a round trip from which pipelining is worth the 40 ms that it can cost.
-	slowRequest = 200 * time.Millisecond
 )
 
 // worker is a connection slot. It maintains one connection and executes calls on it.
@@ -148,223 +140,4 @@ func (w *worker) backOff(ctx context.Context, failure error) {
 			return
 		}
 	}
-}
-
-// serve executes calls until the connection or the pool is closed. Until allowed is closed, it
-// only pings.
-func (w *worker) serve(ctx context.Context, c *Conn, allowed <-chan struct{}) {
-	p := w.pool
-	timer := newWatchdog(p, c)
-	pings := newPings(p.opts.OnlyPingsCount)
-	defer pings.Stop()
-	var shared, pinned chan *call
-	for !c.isClosed() && ctx.Err() == nil {
-		select {
-		case <-allowed:
-			allowed, shared, pinned = nil, p.queues[w.lane], w.pinned
-			w.ready.Store(true)
-		case call := <-shared:
-			w.answer(c, timer, call)
-			pings.postpone()
-		case call := <-pinned:
-			w.answer(c, timer, call)
-			pings.postpone()
-		case <-pings.C:
-			began := time.Now()
-			if w.mayPingAhead(c) {
-				pings.sent(began) // it delays no request, so the usual interval applies
-				if call := w.pingAhead(c, timer, shared, pinned); call != nil {
-					w.answer(c, timer, call)
-				}
-			} else {
-				_, _ = w.execute(c, timer, &Request{Frame: p.protocol.Ping(), Name: NamePing})
-				pings.sent(began)
-			}
-		case <-c.closed:
-		case <-ctx.Done():
-		}
-	}
-	if !c.isClosed() { // so the pool is closing
-		limit := time.AfterFunc(closeGrace, func() { c.close(errClosed) })
-		defer limit.Stop()
-		w.session.Close(c)
-	}
-}
-
-// mayPingAhead reports whether the next ping should be pipelined, so that a request need not wait for it. Nagle's
-// algorithm can delay that request's response by another round trip, so two round trips must fit into the request
-// timeout.
-func (w *worker) mayPingAhead(c *Conn) bool {
-	slow := w.took >= slowRequest
-	twoFit := 2*w.took < w.pool.timeouts.request
-	return w.pool.opts.PipelinedPings && slow && twoFit && c.ahead.Load() == nil
-}
-
-// pingAhead pings a slow server. If a call arrives before the response, pingAhead returns it at once, and the call's
-// own timeout then detects a dead connection. Otherwise it returns nil when the ping has ended. Once the response is
-// overdue, the connection may be dead, so pingAhead accepts no more calls.
-func (w *worker) pingAhead(c *Conn, timer *watchdog, shared, pinned <-chan *call) *call {
-	start := w.pool.timeouts.now()
-	timer.arm(start)
-	defer timer.disarm()
-	answered, overdue := c.pingAhead(), time.After(min(2*w.took, w.pool.timeouts.request/2))
-	for {
-		select {
-		case call := <-shared:
-			return call
-		case call := <-pinned:
-			return call
-		case <-overdue:
-			shared, pinned = nil, nil
-		case <-answered:
-			w.observe(NamePing, start, nil)
-			return nil
-		case <-c.closed:
-			w.observe(NamePing, start, c.cause)
-			return nil
-		}
-	}
-}
-
-// answer executes a call, and passes the result to the caller that waits for it.
-func (w *worker) answer(c *Conn, timer *watchdog, call *call) {
-	if call.Connection != 0 && call.Connection != c.number {
-		call.done <- driver.Unavailable(driver.ErrConnectionChanged)
-		return
-	}
-	if call.Name != NamePing {
-		w.pool.opts.Metrics.requests.WithLabelValues(string(call.Name), string(call.cause)).Inc()
-	}
-	inFlight := w.pool.opts.Metrics.inFlight
-	w.metrics.busy.Inc()
-	inFlight.Inc()
-	var err error
-	call.response, err = w.execute(c, timer, &call.Request)
-	inFlight.Dec()
-	w.metrics.busy.Dec()
-	call.done <- err
-}
-
-// execute sends a request and classifies its result. After an error the connection is closed.
-func (w *worker) execute(c *Conn, timer *watchdog, r *Request) (Response, error) {
-	e := &exchange{frame: r.Frame, payload: r.Payload, number: w.session.Seal(r.Frame), memory: r.Memory, write: r.Write}
-	if r.FollowUp != nil && w.took >= slowRequest {
-		e.next = &exchange{number: w.session.Seal(r.FollowUp)}
-		e.payload = append(slices.Clip(e.payload), r.FollowUp)
-	}
-	response, verdict, err := w.await(c, timer, r, e)
-	if verdict == Answered && r.FollowUp != nil && (response.Status == 0 || e.next != nil) {
-		response.FollowUp, verdict, err = w.followUp(c, timer, r, e.next != nil)
-	}
-	if verdict != Answered {
-		c.close(err)
-	}
-	switch {
-	case verdict == Answered, verdict == AnsweredLast:
-		return response, nil
-	case verdict == Dropped:
-		w.session = nil
-	// The write may have been executed. Its session goes to the caller, which may need it to settle the write.
-	case r.Write && !errors.Is(err, ErrNotSent):
-		w.pool.opts.Metrics.lost.Inc()
-		lost := &LostError{Peer: c.peer, Cause: err, Session: w.session, request: e}
-		w.session = nil
-		return Response{}, lost
-	}
-	return Response{}, driver.Unavailable(err)
-}
-
-// followUp returns the response to Request.FollowUp, which it sends unless it was pipelined. It has a request timeout
-// of its own, because Nagle's algorithm can delay even a pipelined response by a round trip. It leaves w.took alone,
-// because its duration says nothing about the network.
-func (w *worker) followUp(c *Conn, timer *watchdog, r *Request, pipelined bool) (_ *Response, _ Verdict, err error) {
-	var response Response
-	start := w.pool.timeouts.now()
-	timer.arm(start)
-	if pipelined {
-		response, err = c.receive()
-	} else {
-		response, err = c.exchange(&exchange{frame: r.FollowUp, number: w.session.Seal(r.FollowUp), write: true})
-	}
-	timer.disarm()
-	w.noteOutcome(start, err)
-	if err != nil {
-		return nil, Undecided, c.cause // err may match ErrNotSent, but the write was sent
-	}
-	verdict, err := w.pool.protocol.Judge(r, response)
-	if verdict != Answered && verdict != AnsweredLast {
-		verdict = Undecided // whatever became of the follow-up, the write was executed
-	}
-	return &response, verdict, err
-}
-
-// await makes round trips until the verdict is not Pending.
-func (w *worker) await(c *Conn, timer *watchdog, r *Request, e *exchange) (Response, Verdict, error) {
-	timeouts := w.pool.timeouts
-	deadline := timeouts.now() + timeouts.request + r.Work
-	var pending error
-	for pause := firstRepeat; ; pause = min(2*pause, maxRepeat) {
-		response, err := w.roundTrip(c, timer, r, e)
-		if err != nil {
-			return Response{}, Undecided, cmp.Or(pending, err) // even if the repetition was not sent, the first request was
-		}
-		response.Repeated = pending != nil
-		verdict, err := w.judge(r, response)
-		if verdict != Pending {
-			return response, verdict, err
-		}
-		pending = err
-		if timeouts.now() >= deadline {
-			return Response{}, Undecided, pending
-		}
-		select {
-		case <-time.After(pause):
-		case <-c.closed:
-		}
-	}
-}
-
-// roundTrip applies the request timeout, and records whether the server responds.
-func (w *worker) roundTrip(c *Conn, timer *watchdog, r *Request, e *exchange) (Response, error) {
-	p := w.pool
-	if r.Work > 0 {
-		defer p.timeouts.beginWork(r)()
-	}
-	start, lastConnection := p.timeouts.now(), p.opts.LastConnection.Load()
-	timer.arm(start)
-	response, err := c.exchange(e)
-	timer.disarm()
-	if err == nil {
-		p.continuity.observe(c.number, lastConnection)
-	}
-	w.observe(r.Name, start, err)
-	return response, err
-}
-
-// observe records a round trip that has just ended.
-func (w *worker) observe(name Name, start time.Duration, err error) {
-	w.took = w.pool.timeouts.now() - start
-	w.pool.opts.Metrics.Observe(name, w.took)
-	w.noteOutcome(start, err)
-}
-
-// noteOutcome records whether the server has responded to a request.
-func (w *worker) noteOutcome(start time.Duration, err error) {
-	p := w.pool
-	if err == nil {
-		p.state.responded(p.timeouts.now())
-	} else if errors.Is(err, transport.ErrTimeout) {
-		p.opts.Metrics.timeouts.Inc()
-		p.state.timedOut(start)
-	}
-}
-
-// judge returns the protocol's verdict on a response, or Undecided if Request.Decode rejects its body.
-func (w *worker) judge(r *Request, response Response) (Verdict, error) {
-	if r.Decode != nil && response.Status == 0 {
-		if err := r.Decode(response.Body); err != nil {
-			return Undecided, err
-		}
-	}
-	return w.pool.protocol.Judge(r, response)
 }

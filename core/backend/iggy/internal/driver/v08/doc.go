@@ -26,9 +26,11 @@
 // unsaved messages after a lost response and before its first write to a partition. With
 // messages_required_to_save at 1, no acknowledged record is lost, within these limits:
 //
-//   - If the error response is lost, the gateway misses a failed write that began a segment or directly
-//     followed another failed one, and acknowledges its records. It misses a failed topic change in the same
-//     way, and forgets one when it restarts, so restart Iggy first.
+//   - If the error response is lost, the gateway has to detect the failure from polls. That does not work if the
+//     failed write began a segment, or directly followed another failed one. The gateway then acknowledges its
+//     records.
+//   - If the error response to a topic change is lost, the gateway misses that failure too.
+//   - The gateway remembers a failed topic change only until it restarts itself. So restart Iggy first.
 //   - Consumers can see a native client's unsaved messages, which are lost records after the restart. With
 //     iggy.sole_writer, a native client's failed write goes unnoticed while the gateway writes to the
 //     partition.
@@ -40,18 +42,19 @@
 // partition on a new connection. If that fails, it resends the batch, and records the first copy's offsets as a
 // gap. The limits are:
 //
-//   - With messages_required_to_save above 1, the read-back comes from memory and proves nothing.
-//   - Other gateways, like native clients, see both copies.
+//   - With messages_required_to_save above 1, the read-back comes from Iggy's memory and proves nothing.
+//   - The gap is in this gateway's journal. Gateways with another journal, like native clients, see both copies.
 //   - If the gateway is killed between the two sends, part of the first copy stays visible until an idempotent
 //     producer retries. A consumer that has read it receives those records again, and sees the batch's first
 //     record after the others.
-//   - With 1,000 gaps in a partition, such a retry gets OUT_OF_ORDER_SEQUENCE_NUMBER. Gaps go with their
-//     segment.
+//   - If the partition has 1,000 gaps already, such a retry gets OUT_OF_ORDER_SEQUENCE_NUMBER. A gap counts until
+//     the log start passes it.
 //
 // Other torn messages have these results:
 //
 //   - A native client's message: The gateway finds it by timestamp, or skips and counts it.
 //   - The first of a segment: No later message of the segment can be found. The partition rejects writes.
 //     Deleting the index would change offsets, so read what you can and recreate the topic.
-//   - The first of a journal segment: The gateway rewrites the journal without loss, unless it was torn twice.
+//   - The first of a journal segment: The gateway rewrites the journal without loss. But if Iggy is killed in the
+//     same way while it writes the message that reuses that offset, the journal cannot be read.
 package v08

@@ -151,7 +151,15 @@ func (d *Driver) createStaged(ctx context.Context, c creation) error {
 	return unsupportedError{"prepare a topic", errors.New("the server keeps reporting it as missing")}
 }
 
-// stage is one attempt of createStaged.
+// stage is one attempt of createStaged. If a step fails after the staged topic was created, the error decides what
+// becomes of that topic, and of the creation:
+//
+//	Error                                   Staged topic       Creation
+//	The topic or a partition is missing     deleted            starts over (errTakenForLeftover)
+//	An unexpected response                  deleted            falls back to a plain one (unsupportedError)
+//	Another rejection, as of a taken name   deleted            fails
+//	The end of ctx                          deleted            fails
+//	Any other, as in an outage              stays a leftover   fails
 func (d *Driver) stage(ctx context.Context, c creation) (err error) {
 	t := c.topic
 	staged := driver.Topic{Stream: t.Stream, Name: fmt.Sprint(driver.StagedPrefix, "topic-", rand.Uint64())} // #nosec G404 -- no secret
@@ -186,8 +194,7 @@ func (d *Driver) stage(ctx context.Context, c creation) (err error) {
 			return stepError("delete an unfinished topic", err)
 		}
 		return errTakenForLeftover
-	// In these cases the staged topic is deleted at once. After any other error the server is in trouble, and the
-	// topic is left to the next creation.
+	// After any other error than these, the server is in trouble, so the deletion is left to the next creation.
 	case driver.Code(err) != 0, ctx.Err() != nil, errors.As(err, new(unsupportedError)):
 		_ = d.DeleteTopic(context.WithoutCancel(ctx), staged)
 	}
@@ -259,15 +266,8 @@ func (d *Driver) renewPartitions(ctx context.Context, t driver.Topic, c creation
 		if !c.rehearsal && server.KnowsAllDeletions() {
 			return lastConnection, err
 		}
-		for left := count; left > 0 && err == nil; left -= min(left, partitionsPerRequest) {
-			n := min(left, partitionsPerRequest)
-			err = d.change(ctx, node.NameDeletePartitions, codec.DeletePartitions(t.Stream, t.Name, n), n)
-		}
 		if err == nil {
-			err = d.grow(ctx, t, 0, count)
-		}
-		if err == nil {
-			err = d.awaitBuilt(ctx, t, count)
+			err = d.replacePartitions(ctx, t, count)
 		}
 		// The server cannot have restarted if no connection was opened meanwhile. Otherwise RunsSince has to show
 		// that.
@@ -276,6 +276,20 @@ func (d *Driver) renewPartitions(ctx context.Context, t driver.Topic, c creation
 		}
 	}
 	return 0, driver.Unavailable(errRestarting)
+}
+
+// replacePartitions deletes all partitions of a topic, adds them again, and waits until the server has built them.
+func (d *Driver) replacePartitions(ctx context.Context, t driver.Topic, count uint32) error {
+	for left := count; left > 0; left -= min(left, partitionsPerRequest) {
+		n := min(left, partitionsPerRequest)
+		if err := d.change(ctx, node.NameDeletePartitions, codec.DeletePartitions(t.Stream, t.Name, n), n); err != nil {
+			return err
+		}
+	}
+	if err := d.grow(ctx, t, 0, count); err != nil {
+		return err
+	}
+	return d.awaitBuilt(ctx, t, count)
 }
 
 // awaitBuilt waits until the server has built all partitions of a topic, for as long as it makes progress.

@@ -31,6 +31,9 @@ import (
 // The more topics a stream has, the more a check costs, so large checks are paced by the bytes of their responses. An
 // "urgent" topic, whose end a consumer has reached, gets a far higher rate. The other, "routine" checks can wait,
 // because the consumers of those topics still have records to fetch.
+//
+// Three schedules thus work together. run decides when the next round begins. Within a round, due decides which topics
+// of each stream are checked. The sweep sends no request itself: it marks a topic, whose next check then does more.
 
 const (
 	// MinPollInterval is the shortest time between two rounds of checks, which applies after a native client has
@@ -191,11 +194,16 @@ type pace struct{ routine, urgent time.Time }
 // example, a routine check of 32 KiB postpones the next one by 2 s. If this check is late, up to slack of that delay
 // is deducted, so that the timing of the rounds does not lower the rate.
 func (o *Poller) due(p *pace, stream string, topics []*Stats, now time.Time, slack time.Duration) []*Stats {
-	// If no routine check is due, check only the urgent topics, and none if their check is not due either.
-	next, rate := &p.routine, routineRate
-	if now.Before(p.routine) {
+	var next *time.Time
+	var rate int
+	switch {
+	case !now.Before(p.routine): // a routine check is due, which covers all topics
+		next, rate = &p.routine, routineRate
+	case !now.Before(p.urgent):
 		next, rate = &p.urgent, urgentRate
-		topics = slices.DeleteFunc(topics, func(t *Stats) bool { return now.Before(p.urgent) || !t.urgent(now) })
+		topics = slices.DeleteFunc(topics, func(t *Stats) bool { return !t.urgent(now) })
+	default:
+		return nil
 	}
 	_, bytes := o.plan(stream, topics)
 	if bytes <= freeBytes {
@@ -210,6 +218,9 @@ func (o *Poller) due(p *pace, stream string, topics []*Stats, now time.Time, sla
 
 // byStream stops following the topics that are no longer used, and returns the others by stream. If none is left, it
 // returns nil, and run must return.
+//
+// A read of a followed topic takes no lock. It only sets the topic's flag used, and at the end of a partition also
+// reached. byStream turns those flags into the times usedAt and reachedAt, and clears them.
 func (o *Poller) byStream(now time.Time) map[string][]*Stats {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -221,7 +232,8 @@ func (o *Poller) byStream(now time.Time) map[string][]*Stats {
 			delete(o.followed, t)
 			continue
 		}
-		if t.used.Swap(false) || expired {
+		wasUsed := t.used.Swap(false)
+		if wasUsed || expired { // an expired topic that is still followed gets another Linger
 			u.usedAt = now
 			o.followed[t] = u
 		}
@@ -276,8 +288,10 @@ func (o *Poller) plan(stream string, topics []*Stats) (list bool, bytes int) {
 	for _, t := range topics {
 		partitions += len(t.partitions())
 	}
+	ofStatistics := requestCost*len(topics) + partitions
+	ofListing := requestCost + listingCost*all
 	// The listing counts twice, because the topics that it shows as changed still need their statistics.
-	if requestCost*len(topics)+partitions <= 2*(requestCost+listingCost*all) {
+	if ofStatistics <= 2*ofListing {
 		return false, topicBytes*len(topics) + descriptionBytes*partitions
 	}
 	return true, topicBytes * all

@@ -62,8 +62,10 @@ func (f *Filter) Apply(ctx context.Context, b record.Batch) (record.Batch, error
 func (f *Filter) rebuildCompressed(ctx context.Context, b record.Batch) (record.Batch, error) {
 	attempts := workmem.Attempts{
 		First: usualFilteredBytes, Last: math.MaxInt32, Factor: filterGrowth,
-		Fixed:    b.DecoderMemory() + batchformat.EncoderBytes,
-		Copies:   3, // the buffer of the kept records grows by doubling, and the current record has its own
+		Fixed: b.DecoderMemory() + batchformat.EncoderBytes,
+		// The buffer of the kept records grows by doubling, so it can take twice the limit. The record that is being
+		// decoded can take the limit once more.
+		Copies:   3,
 		TooSmall: func(err error) bool { return errors.Is(err, record.ErrTooLong) },
 	}
 	var rebuilt record.Batch
@@ -88,11 +90,12 @@ func (f *Filter) rebuild(ctx context.Context, b record.Batch, limit int) (record
 	if err != nil || kept == 0 {
 		return record.Batch{}, undecodable(&b, err)
 	}
-	// Let the batch end at its last kept record. librdkafka advances only to the offset after a record, and would
-	// fetch a longer batch again. As it is, the consumer next asks for the hidden offsets, and gets a placeholder for
-	// them.
+	// Let the batch end at its last kept record. Say that it had the offsets 10 to 19, and 15 to 19 are hidden.
+	// librdkafka advances only to the offset after a record, 15, and would fetch a batch that still covered 15 again and
+	// again. With the shorter batch, its fetch of 15 gets what follows, or a batch without records that covers the gap.
 	f.retainer.Shorten = true
-	f.rebuilt, err = f.retainer.Append(ctx, f.rebuilt[:0], b, -1)
+	const sameDeleteHorizon = -1
+	f.rebuilt, err = f.retainer.Append(ctx, f.rebuilt[:0], b, sameDeleteHorizon)
 	if err != nil {
 		return record.Batch{}, undecodable(&b, err)
 	}

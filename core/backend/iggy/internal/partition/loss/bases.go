@@ -16,28 +16,36 @@ import (
 
 // BaseFacts is what decides whether a partition's base and its log together have all its offsets.
 type BaseFacts struct {
+	// These facts are about the base, and about the log in Iggy.
+
 	// Base is the one that the journal names, if any. UnusableErr is why it cannot be read.
 	Base        rewrite.Base
 	UnusableErr error
 	// Positions is the log's extent in Iggy, and HeadOffset and TailOffset are the offsets at its start and end.
 	Positions              bounds.Extent
 	HeadOffset, TailOffset int64
+	// StartsAfterHole is true if the log has lost all its messages, and continues after a gap. It can then look sound
+	// although offsets are missing. If there is a base, HeadOffset is the offset after that gap.
+	StartsAfterHole bool
+	// CanPad is true in the record format. IggyMayDelete is true if the topic has a retention limit in Iggy.
+	CanPad, IggyMayDelete bool
+
+	// These facts tell which offsets should have records.
+
 	// VisibleStart is the log start offset that clients see. DeletedBefore is the start that DeleteRecords, retention
 	// and compaction have stored in the journal. It is the lower of the two if only a deletion in Iggy has moved
 	// VisibleStart.
 	VisibleStart, DeletedBefore int64
 	// CompactionReached is an end offset that a compaction pass has seen, and that the log has therefore reached.
 	CompactionReached int64
-	// StartsAfterHole is true if the log has lost all its messages, and continues after a gap. It can then look sound
-	// although offsets are missing. If there is a base, HeadOffset is the offset after that gap.
-	StartsAfterHole bool
+
+	// These facts are results of earlier diagnoses, which need not be repeated.
+
 	// BasesListed is true once the bases in Iggy have been compared with the log, which happens before the first
 	// append.
 	BasesListed bool
 	// NoBaseNeededBefore is the HeadOffset of the last verdict NoBaseNeeded.
 	NoBaseNeededBefore int64
-	// CanPad is true in the record format. IggyMayDelete is true if the topic has a retention limit in Iggy.
-	CanPad, IggyMayDelete bool
 }
 
 // NoOffsetsMissing reports whether all offsets before the log's first one are accounted for.
@@ -45,22 +53,51 @@ func (b BaseFacts) NoOffsetsMissing() bool {
 	if b.Base.Exists() {
 		return b.Base.Reaches(b.VisibleStart, b.HeadOffset)
 	}
-	return b.VisibleStart <= b.DeletedBefore || b.HeadOffset == b.NoBaseNeededBefore
+	deletedOnPurpose := b.VisibleStart <= b.DeletedBefore
+	diagnosedBefore := b.HeadOffset == b.NoBaseNeededBefore
+	return deletedOnPurpose || diagnosedBefore
 }
 
-// diagnose calls a partition "sound" if its base, if any, can be read, and no offsets are missing before the log.
+// diagnose calls a partition "sound" if its base, if any, can be read, and no offsets are missing before the log. It has
+// three stages, whose order matters:
+//
+//  1. A sound partition gets a verdict without a request, if it can, because every use of a partition is diagnosed.
+//  2. A later base than the journal's is adopted. It may have the offsets that seem to be missing, so this comes before
+//     any verdict that gives offsets up.
+//  3. Only then are the missing offsets explained, or reported as lost.
 func (b BaseFacts) diagnose(q *inquiry) Verdict {
-	exists, sound := b.Base.Exists(), b.UnusableErr == nil && b.NoOffsetsMissing()
+	sound := b.UnusableErr == nil && b.NoOffsetsMissing()
 	switch {
-	case sound && exists && b.CanPad && b.Positions.Start == b.Positions.End && b.HeadOffset == b.Base.Cut:
-		// The log is empty, and ends at the cut. The server may skip offsets before its next message, and that gap
-		// would look like deleted segments. So the next message has to be padding.
+	case sound && b.needsPadding():
 		return Verdict{Step: PadLog, PadTo: b.Positions.End}
 	case sound && b.BasesListed:
 		return Verdict{Step: NothingLost}
 	}
-	// A power failure can remove the commit of a base from the journal, so look in Iggy for a later base than the
-	// journal's. broken is the verdict for the latest one that cannot be read, but may have had the missing offsets.
+	later := b.tryLaterBases(q, sound)
+	switch {
+	case later.Step == AdoptBase:
+		return later
+	case sound:
+		return Verdict{Step: NothingLost}
+	case b.Base.Exists():
+		return b.diagnoseBase(q)
+	case later.Step == ReportLoss:
+		return later
+	}
+	return Verdict{Step: NoBaseNeeded} // no base is involved, so the log start has moved for another reason
+}
+
+// needsPadding reports whether the log is empty, and ends at the cut of a base. The server may skip offsets before its
+// next message, and that gap would look like deleted segments. So the next message has to be padding.
+func (b BaseFacts) needsPadding() bool {
+	empty := b.Positions.Start == b.Positions.End
+	return b.Base.Exists() && b.CanPad && empty && b.HeadOffset == b.Base.Cut
+}
+
+// tryLaterBases looks in Iggy for a later base than the journal's, because a power failure can remove the commit of a
+// base from the journal. The verdict is AdoptBase for the latest one that can be read. Otherwise it is ReportLoss for the
+// latest one that may have had the missing offsets, or else the zero value.
+func (b BaseFacts) tryLaterBases(q *inquiry, sound bool) Verdict {
 	var broken Verdict
 	for _, name := range b.laterBases(q, sound) {
 		later := q.ask(Question{About: BaseDescription, Name: name})
@@ -71,17 +108,19 @@ func (b BaseFacts) diagnose(q *inquiry) Verdict {
 			broken = lacks(UnusableBase, b.DeletedBefore, b.HeadOffset, rewrite.Base{Name: name}, later.UnusableErr)
 		}
 	}
+	return broken
+}
+
+// diagnoseBase is for a base in the journal that cannot be read, or that ends before the log begins. It first rules out
+// retention, in the gateway or in Iggy, which loses nothing that was to be kept.
+func (b BaseFacts) diagnoseBase(q *inquiry) Verdict {
+	unusable := b.UnusableErr != nil
+	noClientNeedsIt := b.VisibleStart >= b.Base.Cut
+	iggyDeletedBeyondIt := b.IggyMayDelete && b.HeadOffset > b.Base.Cut
 	switch {
-	case sound:
-		return Verdict{Step: NothingLost}
-	case !exists && broken.Step == ReportLoss:
-		return broken
-	case !exists: // the log start has moved for another reason
-		return Verdict{Step: NoBaseNeeded}
-	// Either no client needs the unreadable base any more, or Iggy's retention may have deleted beyond its cut.
-	case b.UnusableErr != nil && b.VisibleStart >= b.Base.Cut, b.IggyMayDelete && b.HeadOffset > b.Base.Cut:
-		return commit(DropBase, b.Base.Dropped()) // retention, in the gateway or in Iggy
-	case b.UnusableErr != nil:
+	case unusable && noClientNeedsIt, iggyDeletedBeyondIt:
+		return commit(DropBase, b.Base.Dropped())
+	case unusable:
 		return lacks(UnusableBase, b.VisibleStart, max(b.Base.Cut, b.HeadOffset), b.Base.Dropped(), b.UnusableErr)
 	}
 	return b.diagnoseGap(q)
@@ -111,12 +150,12 @@ func (b BaseFacts) diagnoseGap(q *inquiry) Verdict {
 	switch {
 	case b.CanPad && q.ask(Question{About: MessageFrom, Position: b.Positions.Start}).IsPadding:
 		return commit(AdvanceCut, bridged) // padding is written only where the base reaches the log
-	case !b.StartsAfterHole:
+	case !b.StartsAfterHole: // the log has lost only its oldest segments, which the base has not copied
 		return lacks(DeletedBeforeCopy, from, b.HeadOffset, bridged, nil)
 	case b.CompactionReached > from: // a pass has seen records in the gap
 		return lacks(TruncatedAfterBase, from, b.HeadOffset, bridged, nil)
 	}
-	return commit(AdvanceCut, bridged)
+	return commit(AdvanceCut, bridged) // nothing shows that the gap ever had records
 }
 
 // commit returns the verdict that repairs the partition by committing next as its base.

@@ -46,11 +46,16 @@ func (l *LossHandler) paddingTarget(ctx context.Context, finding loss.Finding) (
 	return verdict.PadTo, err
 }
 
-// paddingProgress is how far a log has been padded.
+// paddingProgress is how far a log has been padded. Say that a log was cut back to 90, and has to reach 100:
+//
+//	                                       survivingEnd   logEnd   target
+//	Before the padding                     90             90       100
+//	Ten messages have landed at 90         90             100      100
+//	Or the server has skipped to 120       90             130      120
 type paddingProgress struct {
 	survivingEnd message.Position // where the log ended right after its loss
 	logEnd       message.Position // where it ends now
-	target       message.Position // where it has to end, at least
+	target       message.Position // where it has to end, at least; never below the start of the last send
 }
 
 // nextCount returns how many messages the next send has, or 0 if the padding is complete.
@@ -97,13 +102,17 @@ func (l *LossHandler) pad(ctx context.Context, shortfall loss.Shortfall, target 
 		}
 		progress.noteSend(message.Position(receipt.BaseOffset), len(messages.Entries)) // #nosec G115 -- drivers check offsets
 	}
-	shortfall.FirstLost, shortfall.LogEnd = progress.target, progress.logEnd
+	// The positions below the target are now padding or skipped, so no record will get them. Only those from the target
+	// on remain in the shortfall.
+	shortfall.FirstLost = progress.target
+	shortfall.LogEnd = progress.logEnd
 	return shortfall, nil
 }
 
 // padEmptyLog appends one message of padding to an empty log. It then polls where the log starts, because the
 // server may have skipped positions before that message.
 func (c *baseChecker) padEmptyLog(ctx context.Context, logEnd message.Position) error {
+	// The log has reached this target already, but nothing was sent since, so pad sends exactly one message.
 	nothingLost := loss.Shortfall{FirstLost: logEnd, LogEnd: logEnd}
 	if _, err := c.pad(ctx, nothingLost, logEnd); err != nil {
 		return err

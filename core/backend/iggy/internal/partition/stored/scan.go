@@ -20,7 +20,7 @@ import (
 
 // A single poll may not return what it asks for: the response can be too large, and messages can be damaged, missing or
 // written too late to count. This file reads a range of the log in spite of that. It leaves the size of each poll to
-// limit.go, unreadable and omitted messages to damage.go, and failed reads to holes.go.
+// limit.go, unreadable and omitted messages to Damage, and failed reads to holes.go.
 
 // pollsPerFetch limits how long one fetch searches for unreadable messages. The next fetch
 // continues from there.

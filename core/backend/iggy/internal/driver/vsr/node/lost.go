@@ -12,6 +12,9 @@ import (
 // This file acts on the session of a lost write, which is one whose connection closed without a conclusive response.
 // With server 0.9, the session can be revoked. With server 0.10, it can be continued, to repeat the write or to log
 // out.
+//
+// A session is a client's identity at the server. The pool's connections wrap theirs in a pooledSession, which a
+// pool.LostError then carries. Pool.Use opens a connection for either kind.
 
 // Carried reports whether a lost write was sent to this pool's server.
 func (p *Pool) Carried(lost *pool.LostError) bool {
@@ -63,7 +66,7 @@ func (p *Pool) resume(ctx context.Context, lost *pool.LostError, work time.Durat
 	if !ok || !pooled.resumable() {
 		return ErrSessionEnded
 	}
-	pooled.bindOnly = true
+	pooled.bindOnly = true // if the server has ended the session, fail instead of logging in again
 	ctx, cancel := context.WithTimeout(ctx, p.cfg.RequestTimeout+work)
 	defer cancel()
 	return p.Use(ctx, pooled.session, func(c *pool.Conn) error { return f(pooled.session, c) })
@@ -86,6 +89,7 @@ func (p *Pool) Abandon(ctx context.Context, r codec.Request) (a Abandoned, err e
 		a.Response = Response(response)
 		return err
 	})
+	// Conn.Abandon reports success as the *LostError that a lost response would have caused. Any other error is a failure.
 	if !errors.As(err, &a.Lost) {
 		return Abandoned{}, err
 	}
@@ -96,7 +100,7 @@ func (p *Pool) Abandon(ctx context.Context, r codec.Request) (a Abandoned, err e
 // Ended reports whether the server refuses to continue the session of an abandoned write.
 // Otherwise it logs out.
 func (p *Pool) Ended(ctx context.Context, a Abandoned) (bool, error) {
-	a.session.bindOnly = true
+	a.session.bindOnly = true // continue the session, and do not log in again
 	err := p.Use(ctx, &a.session, nil)
 	if errors.Is(err, ErrSessionEnded) {
 		return true, nil
