@@ -1,0 +1,104 @@
+package alarm
+
+// This file decides what the result of a probe does to an alarm.
+
+// Probing is how an operation is tested.
+type Probing uint8
+
+const (
+	// Repeat does just what the call did, as for a read.
+	Repeat Probing = iota
+	// DryRun does as much of a write as leaves no trace, and may miss the cause.
+	DryRun
+	// Passive is for an operation that the watchdog cannot repeat, such as a client's request. Its probes only measure
+	// the backend's speed, and have the result Timed. The success of another client counts as Passed.
+	Passive
+)
+
+// Result is that of a probe.
+type Result uint8
+
+const (
+	// Failed means that the probe has failed too.
+	Failed Result = iota
+	// Passed means that the probe has met no error.
+	Passed
+	// Inconclusive means that only a real write can test the cause.
+	Inconclusive
+	// WritesFail is like Inconclusive, but also says that only writes fail. An outage that seemed to excuse the alarm
+	// was then caused by those writes, and is no excuse.
+	WritesFail
+	// Rejected means that a plugin has given the probe the same error as the calls. The error thus
+	// does not depend on their records, but it may still be the plugin's policy.
+	Rejected
+	// Timed says nothing but how long the backend has taken.
+	Timed
+)
+
+// Probed is the event that a probe has ended. Its result and its duration count separately.
+func (a *Alarm) Probed(now, began Ticks, r Result) {
+	a.advance(now)
+	slow := now-began >= Slow
+	switch r {
+	case Passed:
+		a.probePassed(slow)
+	case Failed:
+		a.evidence = failing
+		a.fail(now, began)
+	case Inconclusive:
+		a.evidence = untestable
+	case WritesFail:
+		a.evidence = untestable
+		if a.established() {
+			a.excuse.withdraw()
+			a.fail(now, began)
+		}
+	case Rejected:
+		a.evidence = rejecting
+	case Timed:
+	}
+	if slow {
+		a.probeWasSlow(now)
+	}
+	a.lastProbe = now
+}
+
+// probePassed ends the alarm if the probe proves enough. Otherwise a quick probe is weak evidence.
+func (a *Alarm) probePassed(slow bool) {
+	switch {
+	case a.lag.state == lagging, slow && a.established():
+		// The backend is slow, so the probe may have been lucky while calls still time out.
+	case a.state == Unconfirmed, a.probesDetectCause():
+		a.state = Inactive
+	case !slow:
+		a.evidence.probePassed()
+	}
+}
+
+// probesDetectCause reports whether a probe would fail if the cause still existed.
+func (a *Alarm) probesDetectCause() bool {
+	switch a.probing {
+	case Repeat:
+		return true
+	case DryRun:
+		// Dry runs detect this cause if the previous one has failed. But a call that has failed in a later second may
+		// have another cause.
+		previousFailed := a.evidence == failing && a.lastFailure == a.lastProbe
+		return a.state == Firing && previousFailed
+	}
+	return false
+}
+
+// probeWasSlow prolongs an established alarm. It never establishes one, because a single slow probe is normal after an
+// outage. For the same reason, a suppressed alarm fires only at the second slow probe after the problem that has
+// suppressed it.
+func (a *Alarm) probeWasSlow(now Ticks) {
+	if !a.established() {
+		return
+	}
+	isSecond := a.lag.state != noLag && !a.excuse.covers(a.lag.lastSlowProbe)
+	if isSecond {
+		a.state = Firing
+	}
+	a.lag.probeWasSlow(now)
+}
