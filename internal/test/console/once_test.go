@@ -3,6 +3,7 @@ package console
 import (
 	"context"
 	"net/http"
+	"net/http/httptest"
 	"net/url"
 	"strings"
 	"sync"
@@ -12,7 +13,10 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+	"go.uber.org/fx"
 
+	"github.com/iggykafka/gateway/admin/console"
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/plugin"
 )
@@ -80,26 +84,28 @@ func TestEachFormWorksOnce(t *testing.T) {
 // A browser cancels the first request of a double click.
 func TestACanceledPostStillHasItsResult(t *testing.T) {
 	t.Parallel()
-	arrived, release := make(chan struct{}, 2), make(chan struct{})
-	g := run(t, acting(), plugin.New("slow", plugin.Filter{Topics: []string{"orders"}, Produce: func(ctx context.Context, _ handler.Call, _ *plugin.Record) error {
-		arrived <- struct{}{}
-		<-release
-		return ctx.Err()
-	}}))
+	first, cancel := context.WithCancel(t.Context())
+	defer cancel()
+	var pages *console.Console
+	// This must be middleware, because the context of a filter is never canceled.
+	canceling := func(ctx context.Context, _ handler.Call, _ *kmsg.ProduceRequest, next plugin.Next[*kmsg.ProduceResponse]) (*kmsg.ProduceResponse, error) {
+		cancel()
+		if err := ctx.Err(); err != nil {
+			return nil, err
+		}
+		return next(ctx)
+	}
+	g := run(t, acting(), fx.Populate(&pages), plugin.New("canceling", plugin.Around(canceling)))
 	g.create(t, "orders", 1)
 	form := g.opened(t, "produce?name=orders") + "value=v"
-	ctx, cancel := context.WithCancel(t.Context())
-	go func() {
-		<-arrived
-		cancel()
-	}()
-	req, err := http.NewRequestWithContext(ctx, http.MethodPost, g.url+"/console/produce?name=orders", strings.NewReader(form))
-	require.NoError(t, err)
+	// A server notices a closed connection only after a while. So call the pages directly, with a context that is
+	// certain to be canceled in the middle of the action.
+	req := httptest.NewRequestWithContext(first, http.MethodPost, g.url+"/console/produce?name=orders", strings.NewReader(form))
 	req.Header.Set("Content-Type", "application/x-www-form-urlencoded")
-	_, err = (&http.Transport{DisableKeepAlives: true}).RoundTrip(req)
-	close(release)
-	require.ErrorIs(t, err, context.Canceled)
+	pages.ServeHTTP(httptest.NewRecorder(), req)
+	require.ErrorIs(t, first.Err(), context.Canceled, "the record has reached the middleware")
 	g.submit(t, "produce?name=orders", form, http.StatusOK, "at offset 0")
+	g.submit(t, "produce?name=orders", form, http.StatusOK, "only the first time had an effect")
 	require.Equal(t, "orders partitions=1 end=1", g.state(t))
 }
 
