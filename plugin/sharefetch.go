@@ -48,10 +48,12 @@ type shareFetchRun struct {
 	call     handler.Call
 	delivery *share.Delivery
 	editor   *editor
-	turn     turn
-	// hasRecords and spare are as in fetchRun.
+	// turn ends the response early if it has used the filters' memory for long, and other requests wait for that.
+	turn turn
+	// hasRecords is set once the response has a batch. The first batch is sent whatever its size.
 	hasRecords bool
-	spare      int
+	// spare is how many bytes the response may still grow. It becomes negative if the first batch grows by more.
+	spare int
 }
 
 func (r *shareFetchRun) filterTopic(ctx context.Context, t *kmsg.ShareFetchResponseTopic) error {
@@ -93,7 +95,7 @@ type sharePartition struct {
 	id       backend.Partition
 	response *kmsg.ShareFetchResponseTopicPartition
 
-	out     output
+	out     output         // the filtered batches so far
 	next    int64          // the offset after the batches in out
 	removed []window.Range // the offsets that the member does not get
 }
@@ -123,6 +125,8 @@ func (r *shareFetchRun) addBatches(ctx context.Context, p *sharePartition, store
 	for len(stored) > 0 {
 		batch, rest, err := record.Parse(stored)
 		if err != nil {
+			// The ShareFetch handler returns only batches that it has parsed, so other code has damaged this one. Its
+			// offsets are unknown, so stopAt cannot count it as delivered.
 			return r.stopAt(p, batch, badBatch{err})
 		}
 		if err := r.addBatch(ctx, p, batch, limit); err != nil {
@@ -168,7 +172,13 @@ func (r *shareFetchRun) edit(ctx context.Context, p *sharePartition, batch recor
 }
 
 // stopAt ends a partition's output before batch, which could not be added because of cause. It leaves that batch and
-// the following ones to a later request. If cause is an error that must close the connection, stopAt only returns it.
+// the following ones to a later request. If the output is still empty, the cause decides what the member gets:
+//
+//   - errResponseFull: no records and no error.
+//   - badBatch, an error in the batch itself: CORRUPT_MESSAGE.
+//   - unreadOriginal, a failure to read the record that a dead letter copies: the backend's error.
+//
+// Any other cause must close the connection, and stopAt only returns it.
 func (r *shareFetchRun) stopAt(p *sharePartition, batch record.Batch, cause error) error {
 	bad, isBad := errors.AsType[badBatch](cause)
 	unread, isUnread := errors.AsType[unreadOriginal](cause)

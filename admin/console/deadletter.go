@@ -75,18 +75,21 @@ func originOf(ctx context.Context, e browse.Entry) *origin {
 }
 
 // retries returns the actions that have a dead letter's record processed again. They send the letter if it is a copy,
-// and otherwise the original.
+// and otherwise the original. letter is the query that names the letter's record.
 func (o *origin) retries(ctx context.Context, letter url.Values) []actionLink {
-	source, what, to := letter, "", "origin"
+	// The form "send-again" proposes the topic of the record that it sends. With to=origin, it proposes the topic that the
+	// record's headers name instead.
+	record, label, to := letter, "to "+o.Topic, "origin"
 	if !o.Copied {
-		source, what, to = o.original, "the original ", ""
+		record, label, to = o.original, "the original to "+o.Topic, ""
 	}
-	if source == nil || !viewer.May(ctx, write, viewer.Topic(o.Topic)) {
+	if record == nil || !viewer.May(ctx, write, viewer.Topic(o.Topic)) {
 		return nil
 	}
 	return []actionLink{
-		{Label: "Send " + what + "to " + o.Topic, Link: linkWith("send-again", source, "to", to)},
-		{Label: "Edit and send " + what + "to " + o.Topic, Link: linkWith("produce", source, "source", source.Get("name"), "name", o.Topic)},
+		{Label: "Send " + label, Link: linkWith("send-again", record, "to", to)},
+		// In the form "produce", name is the topic to write to, and source is that of the record from which it starts.
+		{Label: "Edit and send " + label, Link: linkWith("produce", record, "source", record.Get("name"), "name", o.Topic)},
 	}
 }
 

@@ -153,7 +153,8 @@ func (ga groupActions) reportSkipped(ctx context.Context, outcome url.Values, p 
 	p.Next = at.linkOr(ctx, "Open the skipped record", backTo("group", p.Name))
 }
 
-// topicNumber returns a topic's ID as a decimal number.
+// topicNumber returns a topic's ID as a decimal number. The URL of an outcome identifies the topic of a record by that,
+// and the message gets the name from the topics that exist.
 func topicNumber(id [16]byte) string { return new(big.Int).SetBytes(id[:]).String() }
 
 // noteRecord adds the record that an action has stored or skipped to its outcome.

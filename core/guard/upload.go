@@ -31,11 +31,11 @@ func uploadReserve(budget int64) int64 { return min(budget/4, maxUploadReserve) 
 type upload struct {
 	wait   time.Duration
 	waited func(time.Duration)
-	place  *fair.Place
+	place  *fair.Place // its position in the queue for memory, which it keeps from one step to the next
 
 	unreserved int64 // the bytes of the request that are still to be reserved
-	held       int64 // counted in Budget.arriving
-	partial    int64 // charged to Budget.partial
+	held       int64 // what it has reserved; Budget.arriving is the sum for all uploads
+	partial    int64 // what it has taken of the allowance for uploads that will reserve more
 }
 
 // BeginUpload marks the lease's request as a Produce request of size bytes that is still arriving. Until
@@ -49,9 +49,11 @@ func (l *Lease) BeginUpload(size int64, wait time.Duration, waited func(time.Dur
 	if b == nil {
 		return
 	}
-	if largestUpload := b.onTime - uploadReserve(b.onTime); size > largestUpload {
+	mainBudget := b.onTime
+	if size > mainBudget-uploadReserve(mainBudget) {
 		return
 	}
+	// Each lease has a small allowance that is not charged to the budget. l.left is its unused part.
 	l.upload = &upload{wait: wait, waited: waited, place: b.sem.Place(size), unreserved: size - l.left}
 }
 

@@ -63,11 +63,11 @@ func (r *Registry) Validator(ctx context.Context, from Origin, strategies []Stra
 	// Strategies other than TopicName derive the subject from the record's type name, which only its schema can tell.
 	var names, subjects []string
 	if slices.ContainsFunc(strategies, func(s Strategy) bool { return s != TopicName }) {
-		c, err := r.cache.get(ctx, from, id)
+		schema, err := r.cache.get(ctx, from, id)
 		if err != nil {
 			return Validator{}, lookupError(id, err)
 		}
-		names = slices.DeleteFunc(c.Names(c.withIndexes(payload, header)), func(name string) bool {
+		names = slices.DeleteFunc(schema.Names(schema.withIndexes(payload, header)), func(name string) bool {
 			return strings.Trim(name, ".") == "" || strings.Contains(name, subjectSeparator)
 		})
 	}
@@ -77,19 +77,23 @@ func (r *Registry) Validator(ctx context.Context, from Origin, strategies []Stra
 	if len(subjects) == 0 {
 		return Validator{}, fmt.Errorf("%v has no record name or title, from which its subject is derived", id)
 	}
+	// Find out whether one of these subjects has the schema as a version. r.members caches the registry's answers.
 	member := schemaID{number: id.number, guid: id.guid, subjects: strings.Join(subjects, subjectSeparator)}
-	c, err := r.members.get(ctx, from, member)
+	membership, err := r.members.get(ctx, from, member)
 	if errors.Is(err, errNotInSubject) || errors.Is(err, errNoSuchSchema) {
 		return Validator{}, fmt.Errorf("%v is not a version of subject %s", id, strings.Join(subjects, " or "))
-	}
-	if err == nil {
-		c, err = r.listedSchema(ctx, from, member, c.listing)
 	}
 	if err != nil {
 		return Validator{}, lookupError(id, err)
 	}
-	c.prepare()
-	return Validator{c.Codec, c.format, id, c.withIndexes(payload, header)}, nil
+	// Get the schema itself, from the registry's context in which that answer has found it.
+	schema, err := r.listedSchema(ctx, from, member, membership.listing)
+	if err != nil {
+		return Validator{}, lookupError(id, err)
+	}
+	schema.prepare() // a JSON Schema is compiled only before its first validation
+	// If the header has Protobuf's message indexes, withIndexes puts them before the payload, where the codec expects them.
+	return Validator{schema.Codec, schema.format, id, schema.withIndexes(payload, header)}, nil
 }
 
 // lookupError marks an error with ErrUnavailable, unless it is a refusal, which a retry would repeat.

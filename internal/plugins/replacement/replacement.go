@@ -8,14 +8,17 @@ import (
 )
 
 // Set holds the replacements of one gateway, and builds each at most once, although Build has two callers. The
-// dispatcher needs all replacements. The guard of share groups needs that of Fetch earlier, because other handlers
-// depend on the guard's decision.
+// dispatcher needs all replacements, once all handlers exist. Share groups need that of Fetch earlier: they stay off if
+// it could hide records that ShareFetch would then deliver, and their handlers cannot be created until that is decided.
 type Set struct{ all []Replacement }
 
 // Replacement is a handler that replaces another.
 type Replacement struct {
-	// Handler is nil if a module has supplied or built nil. It is a handler.Unbuilt as long as no
-	// handler of its API has been passed to [Set.Build].
+	// Handler is one of three things:
+	//
+	//   - a handler.Unbuilt, until [Set.Build] gets the original handler of its API
+	//   - the finished handler, which a module has supplied, or which Set.Build has built
+	//   - nil, if a module has supplied or built nil
 	Handler handler.Handler
 	// From is what Handler was built from, or nil.
 	From *handler.Unbuilt

@@ -159,7 +159,9 @@ func (r *Reader) large(ctx context.Context, f *Frame, size int, lease *guard.Lea
 			r.pool.Put(part)
 		}
 	}()
-	have, due := 0, (size-firstStep+1)/2 // due must arrive before the full buffer is taken
+	// due is how many bytes must arrive before the full buffer is taken. That buffer then has at most twice as many,
+	// plus firstStep. For 1 MiB, 480 KiB are due, in parts of 64, 64, 128 and 224 KiB. Up to firstStep, none are.
+	have, due := 0, (size-firstStep+1)/2
 	if time.Since(r.lastAt) <= streamGap {
 		due -= r.lastSize
 	}
@@ -186,7 +188,9 @@ func (r *Reader) large(ctx context.Context, f *Frame, size int, lease *guard.Lea
 		at += copy(f.Payload[at:], part.B)
 		r.pool.Put(part)
 	}
-	clear(parts) // drop the references now: the lease covers only the full buffer, and fill may wait long
+	// Drop the references now: the lease covers only the full buffer, and fill may wait long. The deferred Put then gets
+	// nil for each part, and does nothing.
+	clear(parts)
 	err := r.fill(f.Payload[at:])
 	r.lastSize, r.lastAt = size, time.Now()
 	return err

@@ -24,6 +24,8 @@ const (
 // spareMemory is the memory that is reserved for one spare.
 type spareMemory = workmem.Claim[weak.Pointer[copies]]
 
+// newSpares returns the memory for spares. Its keys are the schemas. It grants a reservation only if as many bytes stay
+// free as that schema's earlier spares hold.
 func newSpares() *workmem.Pool[weak.Pointer[copies]] {
 	return workmem.New[weak.Pointer[copies]](workmem.Options{Size: maxSpareBytes, Spare: 1})
 }
@@ -112,8 +114,9 @@ func (c *copies) reserve() *spareMemory {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	memory, size := c.spares.Claim(), int64(c.size)
-	// TryGrow leaves as much free as the schema's earlier spares hold. To leave the size of the new spare free too, ask
-	// for twice that size, and give half of it back.
+	// The pool's rule counts only the schema's earlier spares (newSpares). To leave the size of the new spare free too,
+	// ask for twice that size, and give half of it back. In the example, the fourth spare would need 30 MiB for the
+	// earlier ones, 20 for this request, and 30 that stay free, which is more than 64.
 	if c.spareCount+1 >= maxCopies || !memory.TryGrow(weak.Make(c), 2*size) {
 		return nil
 	}

@@ -51,9 +51,12 @@ func (g *graph) affects(file, dir string) bool {
 	if home == dir || isTest {
 		return home == dir
 	}
+	// Code "looks outside" if it may read files above its directory, or build the gateway. Any file may then matter.
 	for linked := range g.linkedBy(dir) {
 		p := g.packages[linked]
-		if p.looksOutside || linked == home && (path.Ext(file) == ".go" || slices.Contains(p.imports, outside+"embed")) {
+		embedsFiles := slices.Contains(p.imports, outside+"embed") // outside is the prefix of other modules' packages
+		compilesFile := linked == home && (path.Ext(file) == ".go" || embedsFiles)
+		if p.looksOutside || compilesFile {
 			return true
 		}
 	}

@@ -14,7 +14,7 @@ import (
 // BufferSize is how many unread bytes make a writer wait.
 const BufferSize = 4 << 20
 
-// packetSize is how many bytes arrive at once on a narrow link.
+// packetSize is how many bytes arrive at once on a narrow link, which is one whose rate Network.Narrow limits.
 const packetSize = 64 << 10
 
 // stream is one direction of a connection.
@@ -69,11 +69,13 @@ func (s *stream) next() (_ *segment, due time.Time) {
 	switch first := &s.segments[0]; {
 	case time.Now().Before(first.due):
 		return nil, first.due
-	case s.link.cut.holds(first.due):
+	case s.link.cut.holds(first.due): // the link was cut before the segment arrived, and has not healed
 		return nil, time.Time{}
 	case first.paused && s.sender.killed:
+		// The goroutines of a paused process go on, but a real one would not have written this. It was killed before it
+		// could, so the receiver sees only the end of the stream.
 		return &segment{}, time.Time{}
-	case first.paused && s.sender.paused.count > 0:
+	case first.paused && s.sender.paused.count > 0: // a real process would write it only after the pause
 		return nil, time.Time{}
 	default:
 		return first, time.Time{}

@@ -15,7 +15,7 @@ import (
 type Process struct {
 	network *Network
 	ip      netip.Addr
-	paused  outage
+	paused  outage // counts the calls of Pause that have not been resumed
 	killed  bool
 }
 
@@ -25,6 +25,7 @@ func (n *Network) Process(ip netip.Addr) *Process { return &Process{network: n, 
 // Pause stops the process from sending, receiving and accepting, until resume is called. Others
 // can still connect to it. Its goroutines and timers go on, because nothing can suspend those.
 func (p *Process) Pause() (resume func()) {
+	// fault calls the first function now, and the second when its result is first called.
 	return p.network.fault(p.paused.begin, func() { p.paused.count-- })
 }
 
@@ -47,7 +48,8 @@ func (p *Process) Kill() {
 	})
 }
 
-// Dial connects after a round trip.
+// Dial connects after a round trip. It hangs while the process is paused, while either direction is cut, and while
+// Network.Wall forbids new connections.
 func (p *Process) Dial(ctx context.Context, address string) (net.Conn, error) {
 	remote, err := netip.ParseAddrPort(address)
 	if err != nil {
@@ -61,9 +63,10 @@ func (p *Process) Dial(ctx context.Context, address string) (net.Conn, error) {
 		if err := ctx.Err(); err != nil {
 			return nil, opError("dial", err)
 		}
+		blocked := out.walled.count > 0 || out.cut.count > 0 || back.cut.count > 0 || p.paused.count > 0
 		if time.Now().Before(due) {
 			n.wait(ctx.Done(), due)
-		} else if !p.killed && out.walled.count+out.cut.count+back.cut.count+p.paused.count > 0 {
+		} else if blocked && !p.killed {
 			n.wait(ctx.Done(), time.Time{})
 		} else {
 			break
@@ -74,7 +77,7 @@ func (p *Process) Dial(ctx context.Context, address string) (net.Conn, error) {
 		return nil, opError("dial", syscall.ECONNREFUSED)
 	}
 	n.dials++
-	local := netip.AddrPortFrom(p.ip, n.dials|1<<15)
+	local := netip.AddrPortFrom(p.ip, n.dials|1<<15) // the next ephemeral port, from 32768 up
 	sent, received := newStream(p, out), newStream(l.process, back)
 	client := &conn{process: p, local: local, remote: remote, in: received, out: sent, dialed: true}
 	server := &conn{process: l.process, local: remote, remote: local, in: sent, out: received}

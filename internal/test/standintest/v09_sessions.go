@@ -8,7 +8,8 @@ import (
 
 // This file has the sessions of server 0.9. A login ends the earlier sessions that have the same client ID (replace).
 // The gateway uses that to "revoke" the session of a write that got no response, so that the write is refused if it
-// arrives late.
+// arrives late. That is certain only for a change of metadata. A write to a partition is refused only if its connection
+// has also been logged out, which happens only on the shard of the new login.
 
 // shards09 is the number of shards, to which server 0.9 gives new connections in turn.
 const shards09 = 2
@@ -20,8 +21,8 @@ type conn09 struct {
 	replaced bool // another connection has logged in with the same client ID
 
 	// admitted is true while a request of this connection has arrived and is not finished, as when a fault delays it.
-	// A real server has queued such a request, and executes it before later writes, even if the session is revoked
-	// meanwhile. The fake has no queue. So that the request still succeeds, replace leaves its session alone.
+	// If its session is revoked meanwhile, a real server still executes the request, because it has already queued it.
+	// The fake has no queue. To get the same result, replace skips a session while this is set.
 	admitted atomic.Bool
 }
 
@@ -31,6 +32,7 @@ func (c *conn) mayWrite(code uint32) bool {
 	return c.user != noUser && (!c.replaced || vsrtest.IsPartitionWrite(code))
 }
 
+// register logs a connection in. The server refuses a login with an eviction frame, whose reason is Reply.Evicted.
 func (s *sessions) register(c *conn, client [16]byte, body *reader) vsrtest.Reply {
 	if refusal := s.options.checkVersion(body); refusal.Evicted != 0 {
 		return refusal

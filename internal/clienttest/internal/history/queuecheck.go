@@ -18,7 +18,7 @@ const (
 // Delivery is a record that a member acquired from a broker, by a request in an interval.
 type Delivery struct {
 	Record
-	Count int16
+	Count int16 // the delivery count in the broker's response
 	Interval
 	Broker int32
 }
@@ -27,14 +27,20 @@ type Delivery struct {
 type Lock struct {
 	Delivery
 	// Until is when the member began to acknowledge it.
-	Until     int64
+	Until int64
+	// Confirmed means that the broker accepted the acknowledgement, which proves that the lock lasted until then.
 	Confirmed bool
 }
 
-// excludes reports whether another delivery of the same record violates the lock. A partition
-// that moves loses its locks, but then their deliveries do not count and cannot be acknowledged.
+// excludes reports whether another delivery of the same record violates the lock.
+//
+// A partition that moves loses its locks, and may then deliver the record again at once. But a lost lock cannot be
+// acknowledged, and its delivery is not counted. So the lock was not lost if it is confirmed, or if the same broker has
+// gone on to a higher delivery count.
 func (l Lock) excludes(d Delivery) bool {
-	return l.End < d.Start && d.End < l.Until && (l.Confirmed || d.Broker == l.Broker && d.Count > l.Count)
+	whileHeld := l.End < d.Start && d.End < l.Until
+	notLost := l.Confirmed || d.Broker == l.Broker && d.Count > l.Count
+	return whileHeld && notLost
 }
 
 // Acceptance is an attempt to accept a record, by a request that ended at End.

@@ -54,8 +54,8 @@ func (tp topic) leaders(ctx context.Context, client *kgo.Client) (map[int32]int3
 	return leaders, nil
 }
 
-// fetch reads committed records with one request. Unlike a consumer of franz-go, it reveals the
-// reader's next position, which also passes markers and offsets without a record.
+// fetch reads committed records with one request. It also returns the offset at which a consumer would continue,
+// which franz-go's consumer does not reveal. That offset moves past markers and gaps too, even if no record is returned.
 func (tp topic) fetch(ctx context.Context, client *kgo.Client, from Position) (fetched kgo.FetchPartition, next int64, err error) {
 	partition := kmsg.NewFetchRequestTopicPartition()
 	partition.Partition, partition.FetchOffset, partition.PartitionMaxBytes = from.Partition, from.Offset, 1<<20
@@ -81,8 +81,9 @@ func (tp topic) fetch(ctx context.Context, client *kgo.Client, from Position) (f
 	return fetched, next, fetched.Err
 }
 
-// checkBatches requires that a Java consumer finds no other records in a response than franz-go,
-// whose records the remaining checks compare with those that were written.
+// checkBatches looks for batches whose offsets overlap. franz-go skips a record at an offset that an earlier batch of
+// the response has covered, so the other checks never see it, but a Java consumer would deliver it. fetchtest.Records
+// decodes each batch alone, and so skips none. Any record that it finds beyond franz-go's is such a record.
 func (tp topic) checkBatches(batches []byte, from Position) error {
 	delivered, err := fetchtest.Records(batches, from.Offset)
 	if err != nil {

@@ -198,6 +198,9 @@ func (c *checker) checkAtomicity() {
 // checkCommits checks that no committed offset goes back. For each read of a committed offset, the floor is the
 // highest offset that was known to be committed before the read began. A read below the floor is correct only if a
 // consumer tried to commit that lower offset, and that commit may have taken effect after the floor's.
+//
+// For example, a commit of 5 times out, a commit of 9 is acknowledged, and a read returns 5. That is correct, because the
+// first commit may have arrived late. Had it been acknowledged before the second began, the read would be an anomaly.
 func (c *checker) checkCommits() {
 	attempts := map[Position][]Commit{}
 	var known []Commit
@@ -228,7 +231,8 @@ func (c *checker) checkCommits() {
 		}
 		floor, ok := highest[read.Partition]
 		mayBeLater := func(commit Commit) bool {
-			return commit.Start < read.End && (!commit.Acknowledged || commit.End > floor.Start)
+			endedBeforeFloor := commit.Acknowledged && commit.End <= floor.Start
+			return commit.Start < read.End && !endedBeforeFloor
 		}
 		if ok && read.Offset < floor.Offset && !slices.ContainsFunc(attempts[read.Position], mayBeLater) {
 			c.report(CommitWentBack, fmt.Sprintf("%v was committed, and then offset %d was read", floor.Position, read.Offset))
@@ -297,6 +301,8 @@ func (c *checker) checkRestores() {
 			}
 		}
 		for key, values := range possible {
+			// A slow consumer may read an old value of a deleted key, and reach the tombstone only after compaction has
+			// removed it. The key then keeps that value, which possible no longer lists.
 			missedTombstone := restore.Slow && slices.Contains(values, "")
 			if value := restore.Table[key]; !slices.Contains(values, value) && !missedTombstone {
 				c.report(WrongTable, fmt.Sprintf("after %d updates, key %q has %q instead of one of %q", applied, key, value, values))

@@ -13,7 +13,12 @@ import (
 )
 
 // This file checks the reader's keywords that apply to one type: strings, numbers, arrays or objects. compare.go
-// explains the method, and what it means that a keyword of the reader r "holds" for a case w of the writer.
+// explains the method. In short:
+//
+//   - A conjunction is a list of schemas that all apply.
+//   - A case w is the writer's documents of one type, which match such a list.
+//   - A keyword of the reader r "holds" if all documents of the case satisfy it. It is enough that one schema of the
+//     list (w.some) is at least as strict: maxLength 10 holds if one of them has maxLength 8.
 
 func stricter(keyword string) *compat.Conflict {
 	return compat.Conflictf("the reader's %s is stricter than the writer's", keyword)
@@ -336,7 +341,8 @@ func (c *jsonComparison) holdsProperty(r *jsonschema.Schema, w jsonCase, name st
 }
 
 // holdsUnderPattern reports whether read is the subschema of one of r's patternProperties, and accepts what the writer
-// allows under the same pattern. It then does not matter which names the pattern matches.
+// allows under the same pattern. It then does not matter which names the pattern matches. For example, if both have the
+// pattern "^x-", the reader with numbers and the writer with integers, every property that it matches is accepted.
 func (c *jsonComparison) holdsUnderPattern(r, read *jsonschema.Schema, w jsonCase) bool {
 	return slices.ContainsFunc(c.patterns(r), func(p jsonschema.Regexp) bool {
 		return r.PatternProperties[p] == read && w.some(func(s *jsonschema.Schema) bool {
@@ -376,7 +382,9 @@ func (c *jsonComparison) holdsRequired(names []string, w jsonCase, also ...strin
 }
 
 // holdsUnlisted checks the reader's patternProperties and additionalProperties, for the properties that no schema lists
-// by name.
+// by name. It compares patterns only by their text. If the writer has the same pattern, the reader must accept its
+// values. If not, the reader's pattern could match any name, and must accept all that the writer allows for unlisted
+// properties. So must the reader's additionalProperties, except under the patterns that the reader has too.
 func (c *jsonComparison) holdsUnlisted(r *jsonschema.Schema, w jsonCase) *compat.Conflict {
 	// acceptsAll reports whether read accepts every value that s allows for an unlisted property. It ignores the
 	// patterns in skip.
@@ -409,7 +417,9 @@ func (c *jsonComparison) holdsUnlisted(r *jsonschema.Schema, w jsonCase) *compat
 }
 
 // holdsUnevaluated checks the reader's unevaluatedProperties, where that does not simply mean additionalProperties. The
-// writer needs the keyword too, at least as strict, and the reader must evaluate every property that the writer does.
+// keyword applies to the properties that no other keyword has checked ("evaluated"), not even in an included schema. The
+// writer needs the keyword too, at least as strict. And the reader must evaluate every property that the writer does, or
+// its keyword would apply to a property that the writer's does not restrict.
 func (c *jsonComparison) holdsUnevaluated(r *jsonschema.Schema, w jsonCase) *compat.Conflict {
 	if r.UnevaluatedProperties == nil || r.AdditionalProperties != nil || isSimple(r) {
 		return nil

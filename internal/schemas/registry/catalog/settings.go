@@ -14,7 +14,9 @@ import (
 type setting struct {
 	kind, subject string
 	fields        Fields
-	keys          []string // every spelling of its key
+	// keys are those of the records that have stored it. A key is JSON, which registries may print in different ways.
+	// Compaction compares bytes, so a deletion needs a tombstone for each.
+	keys []string
 }
 
 // Fields is a config or a mode as a JSON object. It keeps what other registries have stored.
@@ -139,7 +141,12 @@ func (c *Catalog) Config(subject string, inherit bool) (Fields, error) {
 	return fields, nil
 }
 
-// SetConfig changes the fields of a config that a request has. An empty value removes only an unsupported field.
+// SetConfig changes the fields of a config that a request has. It ignores unknown fields and null values. There are
+// three kinds of field:
+//
+//   - A field of a feature that this registry lacks cannot be set. An empty value removes what another registry has stored.
+//   - compatibility must be a valid level, so an empty one is an error.
+//   - normalize is stored if it is true or false.
 func (c *Catalog) SetConfig(subject string, request Fields) ([]Record, error) {
 	if feature := request.unsupported(); feature != "" {
 		return nil, Unsupported(feature)
@@ -163,6 +170,7 @@ func (c *Catalog) SetConfig(subject string, request Fields) ([]Record, error) {
 	if value := string(request["normalize"]); value == "true" || value == "false" {
 		fields["normalize"] = request["normalize"]
 	}
+	// If there was no config and the request sets nothing, store none. The subject then goes on inheriting its level.
 	if err := c.checkWritable(subject); err != nil || len(fields)+len(old.fields) == 0 {
 		return nil, err
 	}

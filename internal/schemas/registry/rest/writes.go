@@ -27,6 +27,10 @@ func (r *request) describe(format string, args ...any) {
 	r.details = append(r.details, fmt.Sprintf(format, args...))
 }
 
+// The catalog compares schemas in two ways. Their content is their text apart from the layout. Their meaning is what
+// remains when a client library prints them in its own way, so two schemas that differ only in a comment have the same
+// meaning. A registration compares contents, and a look-up compares meanings.
+
 // register adds a schema to a subject, unless the subject has it. If the registration is refused, it falls back on a
 // look-up.
 func (r *request) register() (response, error) {
@@ -55,7 +59,9 @@ func (r *request) register() (response, error) {
 	return added, err
 }
 
-// existing returns the version that a registration gets without a change to the subject, or nil.
+// existing returns the version that a registration gets without a change to the subject, or nil. That version usually
+// has the posted content. If it is instead an older version with only the same meaning (superseded), the posted text is
+// not stored. That may surprise the user, so it is logged, unless r.spellings remembers the same text for that version.
 func (r *request) existing(c *catalog.Catalog, posted catalog.Registration) *catalog.Version {
 	v, superseded := c.Registered(r.ctx, r.subject, posted)
 	if !superseded {
@@ -85,7 +91,7 @@ type spelling struct {
 // an application keeps working if its library prints a known schema differently. It is not called after a storage
 // failure, because a retry may then store the new version.
 func (r *request) closestInstead(c *catalog.Catalog, s catalog.Schema, refusal error) (response, error) {
-	v, err := r.closest(c, s, false)
+	v, err := r.closest(c, s, false) // a look-up among the versions that are not deleted
 	if err != nil {
 		return nil, cmp.Or(r.ctx.Err(), refusal)
 	}

@@ -31,7 +31,8 @@ type Mutant struct {
 	Named bool // it is a Patch
 	// Function is "package.Type.function" or "package.function".
 	Function string
-	// Source is the text that the mutant's meaning depends on.
+	// Source is the code around the change: the function of a generated mutant, or the patched text of a Patch. A saved
+	// verdict on the mutant is reused only while this stays the same.
 	Source string
 	At     token.Position
 }
@@ -56,7 +57,8 @@ type file struct {
 type edit struct {
 	from, to token.Pos
 	text     string
-	// order puts the end of an outer expression after that of an inner one.
+	// order sorts the edits at one position. A generated mutant wraps an expression with two insertions, which have the
+	// orders n and -n. So if two wrapped expressions begin or end together, their wrappers nest.
 	order int
 }
 
@@ -92,7 +94,8 @@ func (p *Planter) parse(f *file) (err error) {
 	return err
 }
 
-// add records a mutant, and returns the ID for its switch.
+// add records a mutant, and returns its ID. The planted code tests at run time whether that ID is the selected one, and
+// otherwise behaves as the original does.
 func (p *Planter) add(m Mutant) active.ID {
 	p.taken[m.Name] = true
 	p.Mutants = append(p.Mutants, m)
