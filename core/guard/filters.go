@@ -24,7 +24,7 @@ import (
 const filterWait = 30 * time.Second
 
 func newFilterShare(main *fair.Semaphore, size int64) *workmem.Pool[string] {
-	return workmem.New[string](workmem.Options{Size: size / 2, Spare: 2, Parent: sparing{main, uploadReserve(size) / 2}})
+	return workmem.New[string](workmem.Options{Size: size / 2, FreeRatio: 2, Parent: sparing{main, uploadReserve(size) / 2}})
 }
 
 // sparing charges the main budget only while a reserve stays free for requests without filters.

@@ -27,7 +27,7 @@ type spareMemory = workmem.Claim[weak.Pointer[copies]]
 // newSpares returns the memory for spares. Its keys are the schemas. It grants a reservation only if as many bytes stay
 // free as that schema's earlier spares hold.
 func newSpares() *workmem.Pool[weak.Pointer[copies]] {
-	return workmem.New[weak.Pointer[copies]](workmem.Options{Size: maxSpareBytes, Spare: 1})
+	return workmem.New[weak.Pointer[copies]](workmem.Options{Size: maxSpareBytes, FreeRatio: 1})
 }
 
 // processSpares is shared by all schemas, so that the bound does not depend on their number.

@@ -38,7 +38,7 @@ type Converter struct {
 
 // New returns a Converter.
 func New() *Converter {
-	return &Converter{workmem.New[backend.Partition](workmem.Options{Size: memoryBytes, Spare: 1})}
+	return &Converter{workmem.New[backend.Partition](workmem.Options{Size: memoryBytes, FreeRatio: 1})}
 }
 
 // Needed reports whether a topic stores a batch in another codec.

@@ -12,9 +12,9 @@ import (
 const (
 	// ReadBytes bounds the batches that lookups hold, and DecoderBytes their decoders. One lookup may exceed each.
 	ReadBytes, DecoderBytes = 128 << 20, 64 << 20
-	// readSpare is the workmem.Options.Spare of reads. It is high because a read can stall, and holds its memory
+	// readFreeRatio is the workmem.Options.FreeRatio of reads. It is high because a read can stall, and holds its memory
 	// meanwhile. With 15, one partition gets only about a sixteenth of the free memory.
-	readSpare = 15
+	readFreeRatio = 15
 )
 
 // Memory is shared by the partitions of a store. It has one pool for reads and one for decoders. A lookup must reserve
@@ -26,8 +26,8 @@ type Memory struct {
 // NewMemory returns unused memory.
 func NewMemory() *Memory {
 	return &Memory{
-		reads:    workmem.New[backend.Partition](workmem.Options{Size: ReadBytes, Spare: readSpare}),
-		decoders: workmem.New[backend.Partition](workmem.Options{Size: DecoderBytes, Spare: 1}),
+		reads:    workmem.New[backend.Partition](workmem.Options{Size: ReadBytes, FreeRatio: readFreeRatio}),
+		decoders: workmem.New[backend.Partition](workmem.Options{Size: DecoderBytes, FreeRatio: 1}),
 	}
 }
 

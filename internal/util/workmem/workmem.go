@@ -7,7 +7,7 @@
 // total stays below the pool's size plus the need of one task.
 //
 // Tasks have a key, such as their topic, and no key may crowd out the others. A key that holds memory gets some for a
-// further task only if a multiple of what it holds stays free (see Options.Spare). A task has begun if it holds
+// further task only if a multiple of what it holds stays free (see Options.FreeRatio). A task has begun if it holds
 // memory. Among the waiting tasks of one key, those that have begun go first, and otherwise the order is that of
 // arrival. The keys take turns.
 //
@@ -28,9 +28,9 @@ import (
 type Options struct {
 	// Size is in bytes.
 	Size int64
-	// Spare is how many bytes a key leaves free for each that it holds, when it begins a task. With 2, one key
+	// FreeRatio is how many bytes a key leaves free for each that it holds, when it begins a task. With 2, one key
 	// begins tasks until it holds a third of the pool.
-	Spare int64
+	FreeRatio int64
 	// Parent, unless nil, is a larger budget that is charged for everything but the overdraft.
 	Parent Parent
 }
@@ -41,7 +41,7 @@ type Parent interface {
 	Release(n int64)
 }
 
-// growthFactor relaxes Options.Spare for a task that has begun: it has to leave only a quarter as much free, so that
+// growthFactor relaxes Options.FreeRatio for a task that has begun: it has to leave only a quarter as much free, so that
 // it can usually grow without a wait.
 const growthFactor = 4
 
@@ -120,12 +120,12 @@ func (p *Pool[K]) count(c *Claim[K], n int64) {
 
 // grant gives a claim n bytes of the pool, if its key may have them.
 func (p *Pool[K]) grant(c *Claim[K], n int64) bool {
-	// spare is what has to stay free afterwards. It depends on what the key's other tasks hold.
-	spare := (p.usedBy[c.key] - c.counted) * p.opts.Spare
+	// keepFree is what has to stay free afterwards. It depends on what the key's other tasks hold.
+	keepFree := (p.usedBy[c.key] - c.counted) * p.opts.FreeRatio
 	if c.Held() > 0 {
-		spare /= growthFactor
+		keepFree /= growthFactor
 	}
-	if p.used+n+spare > p.opts.Size {
+	if p.used+n+keepFree > p.opts.Size {
 		return false
 	}
 	if p.opts.Parent != nil && !p.opts.Parent.TryAcquire(n) {

@@ -24,7 +24,7 @@ func TestGrowingTasksFinishWithinTheBound(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			parentSize := int64(seed%4) * size / 2
 			parent := semaphore.NewWeighted(parentSize)
-			p := New[int](Options{Size: size, Spare: 2, Parent: parent})
+			p := New[int](Options{Size: size, FreeRatio: 2, Parent: parent})
 			var total atomic.Int64
 			var tasks sync.WaitGroup
 			for task := range uint64(50) {
@@ -64,7 +64,7 @@ func TestGrowingTasksFinishWithinTheBound(t *testing.T) {
 
 func TestStalledKeyLeavesMemoryForOthers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		p := New[string](Options{Size: 300, Spare: 2})
+		p := New[string](Options{Size: 300, FreeRatio: 2})
 		var begun atomic.Int64
 		for range 500 {
 			go func() {
@@ -86,7 +86,7 @@ func TestStalledKeyLeavesMemoryForOthers(t *testing.T) {
 
 func TestKeysTakeTurns(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		p := New[byte](Options{Size: 1, Spare: 1})
+		p := New[byte](Options{Size: 1, FreeRatio: 1})
 		served := make(chan string, 5)
 		for _, name := range []string{"a1", "a2", "a3", "b1", "b2"} {
 			go func() {

@@ -55,7 +55,7 @@ func NewMemory() *Memory {
 	return &Memory{
 		total: semaphore.NewWeighted(totalBytes), slow: semaphore.NewWeighted(slowBytes),
 		minCost:   int64(topicBytes / (2 * runtime.GOMAXPROCS(0))),
-		slowUntil: slowUntil, topics: workmem.New[string](workmem.Options{Size: totalBytes, Spare: 1}),
+		slowUntil: slowUntil, topics: workmem.New[string](workmem.Options{Size: totalBytes, FreeRatio: 1}),
 	}
 }
 

@@ -58,15 +58,15 @@ func TestPass(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			pass := compaction.NewPass(test.from, int64(len(test.log)), test.maxKeys)
+			table := compaction.NewKeyTable(test.from, int64(len(test.log)), test.maxKeys)
 			for i := range test.log {
 				test.log[i].Offset = int64(i)
-				require.Equal(t, int64(i) < test.end, pass.Index(test.log[i]), "offset %d", i)
+				require.Equal(t, int64(i) < test.end, table.Index(test.log[i]), "offset %d", i)
 			}
-			require.Equal(t, test.end, pass.End())
-			require.LessOrEqual(t, pass.Keys(), test.maxKeys)
+			require.Equal(t, test.end, table.End())
+			require.LessOrEqual(t, table.Keys(), test.maxKeys)
 			for i, r := range test.log {
-				require.Equal(t, test.want[i], pass.Judge(r), "offset %d", i)
+				require.Equal(t, test.want[i], table.Judge(r), "offset %d", i)
 			}
 		})
 	}

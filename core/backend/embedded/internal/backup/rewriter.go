@@ -22,7 +22,11 @@ type Rewriter struct {
 	leaderEpoch int64
 }
 
-// NewRewriter takes the function that fences a transactional ID. If that is nil, no client is fenced.
+// NewRewriter takes the function that fences a transactional ID, given its saved state.
+//
+// Clients that outlive a restore remember offsets and transactions that the store has lost. With a fence function, the
+// Rewriter makes three changes against that: it fences each transactional ID, drops the members of the groups that have
+// offsets, and stores a new restore ID. With nil, it makes none of them.
 func NewRewriter(fence func(saved []byte, now time.Time) []byte, now time.Time) *Rewriter {
 	return &Rewriter{fence: fence, now: now, hasOffsets: map[string]bool{}}
 }
@@ -59,7 +63,9 @@ func (r *Rewriter) LeaderEpoch() int32 {
 	return int32(r.leaderEpoch) // #nosec G115 -- it was stored from an int32
 }
 
-// finish adds the keys that do not come from the archive.
+// finish adds the one key that does not come from the archive, the restore ID. Its presence lets
+// groupapi.UndoesRestore refuse commits from before the restore. A new value makes the schema registry skip IDs that it
+// may have given out after the backup.
 func (r *Rewriter) finish(to *kv.Batch) {
 	if r.fence != nil {
 		to.Set(schema.EntryKey(format.KindRestore, format.RestoreID), []byte(rand.Text()))

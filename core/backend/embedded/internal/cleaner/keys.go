@@ -49,7 +49,7 @@ func (m marks) has(n int64) bool { return n/64 < int64(len(m)) && m[n/64]&(1<<(n
 func (rw *rewriter) findSuperseded(ctx context.Context, end int64) error {
 	from := rw.firstDirty
 	for tables := 1; ; tables++ {
-		rw.table = compaction.NewPass(from, end, rw.keyLimit)
+		rw.table = compaction.NewKeyTable(from, end, rw.keyLimit)
 		err := rw.indexKeys(ctx, from)
 		if err != nil || rw.table.End() == end || tables == maxTables {
 			return err

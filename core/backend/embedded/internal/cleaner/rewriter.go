@@ -40,7 +40,7 @@ type rewriter struct {
 	now       int64           // ms since the epoch
 	producers map[int64]int64 // producer ID → base offset of its last batch
 	// table is the pass's latest table of keys. It has each record key's latest offset, and decides which records stay.
-	table *compaction.Pass
+	table *compaction.KeyTable
 	// superseded are the records that earlier tables of keys have removed. judged counts the records
 	// that the rewrite has read, and so is the number of the next one.
 	superseded marks

@@ -29,7 +29,7 @@ func NewRanges(log *zap.Logger) *Ranges { return &Ranges{log: log} }
 // Disabled reports whether a range could not be sent.
 func (r *Ranges) Disabled() bool { return r.disabled.Load() }
 
-// NewRange returns a part of an open file with a descriptor of its own, for sendfile, if there is one to spare.
+// NewRange returns a part of an open file with a descriptor of its own, for sendfile, if one is available.
 func (c *Cache) NewRange(h *Handle, pos, size int64) (_ *filerange.Range, ok bool) {
 	if !c.reserveRange() {
 		return nil, false

@@ -66,7 +66,7 @@ func (c *Cleaner) compact(ctx context.Context, p Partition, n *notes, old *State
 	}
 	run := pass{
 		log: p.Log, old: old, extent: extent, from: from, expired: expired, limits: limits,
-		keys: compaction.NewPass(from, end, limits.keys), throttle: compaction.NewThrottle(c.opts.Rate),
+		keys: compaction.NewKeyTable(from, end, limits.keys), throttle: compaction.NewThrottle(c.opts.Rate),
 		hidden: newBuilder(old, extent.Start),
 	}
 	if err := run.index(ctx); err != nil {
@@ -115,7 +115,7 @@ type pass struct {
 	from     int64 // first dirty offset
 	expired  int64 // tombstones before this offset have expired
 	limits   passLimits
-	keys     *compaction.Pass
+	keys     *compaction.KeyTable
 	throttle *compaction.Throttle
 
 	indexed         stretches

@@ -135,7 +135,7 @@ type Shared struct {
 
 // NewShared returns the shared state of formats.
 func NewShared(cfg part.Config) *Shared {
-	return &Shared{Config: cfg, filters: workmem.New[backend.Partition](workmem.Options{Size: maxFilterBytes, Spare: 1})}
+	return &Shared{Config: cfg, filters: workmem.New[backend.Partition](workmem.Options{Size: maxFilterBytes, FreeRatio: 1})}
 }
 
 // FilterMemory returns the memory for a partition's filters.

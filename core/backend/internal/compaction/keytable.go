@@ -2,10 +2,10 @@
 // no I/O: a backend reads its own log and removes or hides what the policy rejects.
 //
 // A backend calls [Plan] to learn whether a partition is due, and how much of it may
-// be compacted. It then runs a [Pass] in two steps:
+// be compacted. It then runs a pass, which is one compaction of the partition, with a [KeyTable]:
 //
-//  1. Give [Pass.Index] the records that are not compacted yet, in order.
-//  2. Give [Pass.Judge] every record before [Pass.End], from the log start on.
+//  1. Give [KeyTable.Index] the records that are not compacted yet, in order.
+//  2. Give [KeyTable.Judge] every record before [KeyTable.End], from the log start on.
 //
 // A backend must make removals durable in offset order, or all at once. Otherwise a
 // crash could remove a tombstone and keep the record that it deletes.
@@ -17,7 +17,7 @@ import (
 	"maps"
 )
 
-// BytesPerKey is the most memory that a pass uses for one key: 24 bytes in a map
+// BytesPerKey is the most memory that a KeyTable uses for one key: 24 bytes in a map
 // that has just grown.
 const BytesPerKey = 64
 
@@ -29,7 +29,7 @@ const (
 	Committed Outcome = iota
 	// Aborted records supersede nothing and may be removed.
 	Aborted
-	// Undecided records belong to an open transaction. A pass ends before the first.
+	// Undecided records belong to an open transaction. A KeyTable ends before the first.
 	Undecided
 )
 
@@ -37,7 +37,7 @@ const (
 // records in this sense; the backend decides how long they stay.
 type Record struct {
 	Offset int64
-	// Key is nil for a record without a key. A pass does not retain it.
+	// Key is nil for a record without a key. A KeyTable does not retain it.
 	Key []byte
 	// Tombstone is set if the value is null.
 	Tombstone bool
@@ -48,7 +48,7 @@ type Record struct {
 type Verdict uint8
 
 const (
-	// Keep is for the latest value of a key, and for records after the end of the pass.
+	// Keep is for the latest value of a key, and for records from the end of the KeyTable on.
 	Keep Verdict = iota
 	// Remove is for superseded and aborted records.
 	Remove
@@ -69,65 +69,65 @@ func hashKey(key []byte) keyHash {
 	return keyHash(sum[:])
 }
 
-// Pass is one compaction of a partition. It is not safe for concurrent use.
-type Pass struct {
+// KeyTable has the latest offset of each record key in a range of offsets. It is not safe for concurrent use.
+type KeyTable struct {
 	from, end int64
 	maxKeys   int
 	latest    map[keyHash]int64 // offset of the latest committed record
 }
 
-// NewPass returns a pass that indexes the offsets from from up to end. Earlier passes have compacted the log before
-// from. The pass ends earlier if it meets more than maxKeys keys.
-func NewPass(from, end int64, maxKeys int) *Pass {
-	return &Pass{from: from, end: end, maxKeys: max(maxKeys, 1), latest: map[keyHash]int64{}}
+// NewKeyTable returns a table that indexes the offsets from from up to end. Earlier tables have covered the log before
+// from. The table ends earlier if it meets more than maxKeys keys.
+func NewKeyTable(from, end int64, maxKeys int) *KeyTable {
+	return &KeyTable{from: from, end: end, maxKeys: max(maxKeys, 1), latest: map[keyHash]int64{}}
 }
 
-// End returns the offset before which the log is compacted after this pass.
-func (p *Pass) End() int64 { return p.end }
+// End returns the offset before which the log is compacted once the table's verdicts are applied.
+func (t *KeyTable) End() int64 { return t.end }
 
-// Keys returns the number of keys in the index.
-func (p *Pass) Keys() int { return len(p.latest) }
+// Keys returns the number of keys in the table.
+func (t *KeyTable) Keys() int { return len(t.latest) }
 
 // Latest returns the offset of each indexed key's latest record, in no order. Every other record that Index has
 // accepted gets the verdict Remove, unless it has no key.
-func (p *Pass) Latest() iter.Seq[int64] { return maps.Values(p.latest) }
+func (t *KeyTable) Latest() iter.Seq[int64] { return maps.Values(t.latest) }
 
-// Index adds a record to the key index. It reports false if the pass ends at or
-// before this record: the index is full, or the record is undecided.
-func (p *Pass) Index(r Record) bool {
+// Index adds a record to the table. It reports false if the table ends at or
+// before this record: it is full, or the record is undecided.
+func (t *KeyTable) Index(r Record) bool {
 	switch {
-	case r.Offset >= p.end:
+	case r.Offset >= t.end:
 		return false
-	case r.Offset < p.from:
+	case r.Offset < t.from:
 		return true
 	case r.Outcome == Undecided:
-		p.end = r.Offset
+		t.end = r.Offset
 		return false
 	case r.Outcome == Aborted, r.Key == nil:
 		return true
 	}
 	hash := hashKey(r.Key)
-	if len(p.latest) >= p.maxKeys {
-		if _, known := p.latest[hash]; !known {
-			p.end = r.Offset
+	if len(t.latest) >= t.maxKeys {
+		if _, known := t.latest[hash]; !known {
+			t.end = r.Offset
 			return false
 		}
 	}
-	p.latest[hash] = r.Offset
+	t.latest[hash] = r.Offset
 	return true
 }
 
 // Judge returns the verdict on a record, once indexing is complete.
-func (p *Pass) Judge(r Record) Verdict {
+func (t *KeyTable) Judge(r Record) Verdict {
 	switch {
-	case r.Offset >= p.end, r.Outcome == Undecided:
+	case r.Offset >= t.end, r.Outcome == Undecided:
 		return Keep
 	case r.Outcome == Aborted:
 		return Remove
 	case r.Key == nil:
 		return Keyless
 	}
-	if latest, ok := p.latest[hashKey(r.Key)]; ok && r.Offset < latest {
+	if latest, ok := t.latest[hashKey(r.Key)]; ok && r.Offset < latest {
 		return Remove
 	}
 	if r.Tombstone {

@@ -1,6 +1,6 @@
-// Package readers finds the groups that have committed offsets for a topic: its readers. The backends store offsets by
+// Package groupindex finds the groups that have committed offsets for a topic. The backends store offsets by
 // group, so they need an index for that. It is only in memory, and its first use builds it.
-package readers
+package groupindex
 
 import (
 	"maps"
@@ -18,7 +18,7 @@ const slack = 50_000
 // Scan calls found for each topic of each group with offsets. It may repeat a pair.
 type Scan func(found func(topic uuid.UUID, group string)) error
 
-// Index has the readers of each topic. A group stays listed after its offsets are deleted. To bound such stale entries,
+// Index has the groups of each topic. A group stays listed after its offsets are deleted. To bound such stale entries,
 // the index is dropped once it has doubled in size, and its next use builds it again. The zero value is not built. It is
 // safe for concurrent use.
 type Index struct {
@@ -46,7 +46,7 @@ func (x *Index) Committed(group string, commits []backend.Commit) {
 	}
 }
 
-// Of returns the readers of a topic. It first calls scan, unless the index is built. Commits go on meanwhile.
+// Of returns the groups of a topic. It first calls scan, unless the index is built. Commits go on meanwhile.
 func (x *Index) Of(topic uuid.UUID, scan Scan) ([]string, error) {
 	x.using.Lock()
 	defer x.using.Unlock()
@@ -86,7 +86,7 @@ func (x *Index) build(scan Scan) error {
 	return nil
 }
 
-// add records a reader; mu is held.
+// add records that a group has offsets for a topic; mu is held.
 func (x *Index) add(topic uuid.UUID, group string) {
 	groups := x.byTopic[topic]
 	if _, known := groups[group]; known {
