@@ -14,7 +14,8 @@ import (
 // a channel on which to wait for it. A call number ties each response to its request.
 
 // Join handles JoinGroup; see [coordinator.Joiner].
-func (c *Host) Join(ctx context.Context, r coordinator.JoinRequest) coordinator.JoinResult {
+func (c *Host) Join(ctx context.Context, r coordinator.JoinRequest) (result coordinator.JoinResult) {
+	defer c.reportIfUnknown(r.Group, r.MemberID, &result.Code)
 	if code := group.CheckJoin(&c.cfg, r); code != coordinator.None {
 		return coordinator.JoinResult{Code: code, MemberID: r.MemberID}
 	}
@@ -61,7 +62,8 @@ func (c *Host) join(join group.Join) pendingCall {
 }
 
 // Sync handles SyncGroup; see [coordinator.Syncer].
-func (c *Host) Sync(ctx context.Context, r coordinator.SyncRequest) coordinator.SyncResult {
+func (c *Host) Sync(ctx context.Context, r coordinator.SyncRequest) (result coordinator.SyncResult) {
+	defer c.reportIfUnknown(r.Group, r.MemberID, &result.Code)
 	pending := c.sync(r)
 	if pending.refusedBy() != "" {
 		c.sweepExpired()
@@ -86,7 +88,8 @@ func (c *Host) sync(r coordinator.SyncRequest) pendingCall {
 }
 
 // Heartbeat refreshes a session; see [coordinator.Heartbeater].
-func (c *Host) Heartbeat(ctx context.Context, r coordinator.HeartbeatRequest) coordinator.Code {
+func (c *Host) Heartbeat(ctx context.Context, r coordinator.HeartbeatRequest) (code coordinator.Code) {
+	defer c.reportIfUnknown(r.Group, r.MemberID, &code)
 	return c.applyImmediate(ctx, r.Group, func(n group.Call) group.Event { return group.Heartbeat{Call: n, Request: r} }).Code
 }
 
@@ -98,7 +101,10 @@ func (c *Host) Leave(ctx context.Context, id string, identities []coordinator.Id
 
 // CheckCommit is the membership check of a commit; see [coordinator.CommitChecker]. If groups
 // are persistent, a commit by a non-member (generation -1) creates a missing group.
-func (c *Host) CheckCommit(ctx context.Context, r coordinator.HeartbeatRequest) coordinator.Code {
+func (c *Host) CheckCommit(ctx context.Context, r coordinator.HeartbeatRequest) (code coordinator.Code) {
+	if r.Commit == nil || !r.Commit.Transactional { // otherwise the response goes to a producer
+		defer c.reportIfUnknown(r.Group, r.MemberID, &code)
+	}
 	if c.persister != nil && r.Generation < 0 {
 		pending := c.commitByNonMember(r)
 		if pending.refusedBy() != "" {

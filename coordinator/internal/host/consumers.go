@@ -45,7 +45,8 @@ func builtInAssignors() map[string]assignor.Assignor {
 }
 
 // ConsumerHeartbeat implements [coordinator.ConsumerGroups].
-func (c *Host) ConsumerHeartbeat(ctx context.Context, r coordinator.ConsumerHeartbeatRequest) coordinator.ConsumerHeartbeatResult {
+func (c *Host) ConsumerHeartbeat(ctx context.Context, r coordinator.ConsumerHeartbeatRequest) (result coordinator.ConsumerHeartbeatResult) {
+	defer c.reportIfUnknown(r.Group, r.MemberID, &result.Code)
 	if refusal := consumer.Check(&c.env, r); refusal.Code != coordinator.None {
 		return refusal.ConsumerHeartbeatResult
 	}

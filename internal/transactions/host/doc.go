@@ -35,8 +35,8 @@
 // # Stale offsets
 //
 // If a restart loses the groups, two consumers may process the same records, and only one of their transactions may
-// commit (restart.go has an example). So unless the group coordinator implements coordinator.Persistent, these rules
-// apply after a restart:
+// commit (restart.go has an example). So these rules apply after a restart, unless the group coordinator implements
+// coordinator.Persistent and the previous run is known to have saved its groups:
 //
 //   - A transaction that was open at the restart may still commit, with the offsets that it sent before. Consumers that
 //     require stable offsets wait for it. Any further offsets of it are refused, whichever consumer they name, or none.

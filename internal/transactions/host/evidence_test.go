@@ -35,6 +35,8 @@ type pool struct {
 
 func (p *pool) OnUnknownMember(notify func(string)) { p.notify = notify }
 
+func (p *pool) GroupsSurvived(context.Context) bool { return false }
+
 func (p *pool) Snapshot(context.Context) func(context.Context, transaction.Partition, int64) (bool, error) {
 	return logEnd(p.end.Load()).hadRecords
 }

@@ -108,7 +108,7 @@ func (h *Host) CommitOffsets(ctx context.Context, r transaction.OffsetsRequest) 
 		if code != transaction.None {
 			return code
 		}
-		// With the memory group coordinator, transactions survive a restart but groups do not. Another
+		// Transactions survive a restart, but groups that the previous run did not save do not. Another
 		// consumer may then have read the same records, so committing these offsets could process
 		// them twice.
 		check, needed := h.newInputCheck(e, r, next)

@@ -35,6 +35,9 @@ import (
 // It then rejoins, and reads the same records again from the committed offset. If the application keeps its transaction
 // open meanwhile, the transaction has the results twice, and yet names a valid member. So the records that arrive until
 // a group's last consumer has been told count as old input too.
+//
+// This file makes the decision (inputCheck), and follows each producer's history (producerInput). evidence.go keeps what
+// is known about consumers and partitions, and snapshots.go notes where the partitions ended.
 
 var (
 	errOpenAtRestart = errors.New("the transaction was open when the gateway restarted and lost its groups")
@@ -115,11 +118,16 @@ type inputCheck struct {
 	late bool
 }
 
-// newInputCheck returns the check of a request that leads to the state next. It returns false if
-// no producer is older than the restart, or if the group has survived every restart that an open transaction has.
+// newInputCheck returns the check of a request that leads to the state next. It returns false if none is needed.
 func (h *Host) newInputCheck(e *entry, r transaction.OffsetsRequest, next *state.State) (inputCheck, bool) {
 	v := h.evidence.Load()
-	if v == nil || !r.VolatileGroup && !v.openBefore(r.SavedSince) {
+	if v == nil { // no producer is older than the restart
+		return inputCheck{}, false
+	}
+	// The groups were lost either at this restart, or at an earlier one that an open transaction has outlived too. In
+	// the second case there are no snapshots, so every partition counts as having had uncommitted records.
+	groupsWereLost := r.VolatileGroup || v.openBefore(r.SavedSince)
+	if !groupsWereLost {
 		return inputCheck{}, false
 	}
 	return inputCheck{

@@ -12,10 +12,13 @@ import (
 // Inputs helps a host to decide whether a transaction's input may have been read before a restart that lost the groups.
 // Such input may be processed twice; see "Stale offsets" in the package's documentation.
 //
-// The host takes a snapshot of the ends of all partitions when it starts, and again when a consumer learns that it has
-// lost its membership. If a group had committed all records of a partition up to that end, its consumers cannot hold
-// any old input from that partition, and their offsets need not be refused for it.
+// After such a restart, the host takes a snapshot of the ends of all partitions, and another when a consumer learns
+// that it has lost its membership. If a group had committed all records of a partition up to that end, its consumers
+// cannot hold any old input from that partition, and their offsets need not be refused for it.
 type Inputs interface {
+	// GroupsSurvived reports whether this run is known to have the groups of the previous one. The host then takes no
+	// snapshots.
+	GroupsSurvived(ctx context.Context) bool
 	// Snapshot notes where all partitions end now, and must return within a few seconds. Its result
 	// reports whether a partition had a record at or after an offset then.
 	Snapshot(ctx context.Context) func(ctx context.Context, p transaction.Partition, from int64) (bool, error)
@@ -34,6 +37,14 @@ func (h *Host) UseInputs(inputs Inputs) {
 	})
 }
 
+// inputsIfGroupsAreLost returns the source of this run's snapshots, or nil if it takes none.
+func (h *Host) inputsIfGroupsAreLost(ctx context.Context) Inputs {
+	if h.inputs == nil || h.inputs.GroupsSurvived(ctx) {
+		return nil
+	}
+	return h.inputs
+}
+
 const (
 	// snapshotWait is how long Start waits for the first snapshot. Records that arrive before a snapshot is complete
 	// may count as old input, which can cause a needless refusal.
@@ -47,6 +58,7 @@ const (
 // snapshot holds the end offsets of all partitions, which are read in the background. A nil *snapshot is valid, and
 // means that all ends are unknown.
 type snapshot struct {
+	// begun is closed just before the first end offset is read, and complete after the last.
 	begun, complete chan struct{}
 	// The rest is set when complete is closed.
 	completed  time.Time
@@ -77,7 +89,7 @@ func (s *snapshot) mayHaveRecords(ctx context.Context, p transaction.Partition, 
 
 // snapshots takes one snapshot at a time, in the background. It is not safe for concurrent use.
 type snapshots struct {
-	inputs Inputs // may be nil
+	inputs Inputs // nil if no snapshots are taken
 	tasks  *tasks.Group
 	latest *snapshot
 	count  int
