@@ -198,9 +198,11 @@ func TestRestoreFencesOnlyOnRequest(t *testing.T) {
 	for _, group := range []string{"g", "without offsets"} {
 		require.NoError(t, live.store.SaveGroup(ctx, group, []byte("members")))
 	}
-	for _, kind := range []string{format.KindTransaction, format.KindOffsetsRetention, format.KindRestore, format.KindACL} {
+	for _, kind := range []string{format.KindTransaction, format.KindRestore, format.KindACL} {
 		require.NoError(t, live.store.ChangeEntries(ctx, kind, map[string][]byte{format.RestoreID: []byte("\x01saved")}))
 	}
+	require.NoError(t, live.store.ChangeEntries(ctx, format.KindOffsetsRetention, map[string][]byte{format.GroupsSavedSince: []byte("1")}))
+	beforeRestore := time.Now().UnixMilli()
 	saved, err := backUpWhile(live, 0, func() {})
 	require.NoError(t, err)
 
@@ -219,7 +221,11 @@ func TestRestoreFencesOnlyOnRequest(t *testing.T) {
 		require.EqualValues(t, 5, committed(b, p))
 		require.Equal(t, transaction, entry(b, format.KindTransaction))
 		require.Equal(t, "\x01saved", entry(b, format.KindACL))
-		require.Empty(t, entry(b, format.KindOffsetsRetention))
+		retention, err := b.store.Entries(ctx, format.KindOffsetsRetention)
+		require.NoError(t, err)
+		savedSince, err := strconv.ParseInt(string(retention[format.GroupsSavedSince]), 10, 64)
+		require.NoError(t, err)
+		require.GreaterOrEqual(t, savedSince, beforeRestore, "the retention of offsets starts again")
 		return entry(b, format.KindRestore)
 	}
 	ids := []string{"\x01saved"}

@@ -34,7 +34,7 @@ func TestGroupsAreLoadedOnceTheFirstWriteHasEnded(t *testing.T) {
 		store   stalling
 		entries int
 	}{
-		"a slow store":       {stalling{errs: []error{backend.ErrOutcomeUnknown, backend.ErrUnavailable, backend.ErrUnavailable}}, 2},
+		"a slow store":       {stalling{errs: []error{backend.ErrOutcomeUnknown, backend.ErrUnavailable, backend.ErrUnavailable}}, 1},
 		"a full disk":        {stalling{errs: []error{backend.ErrStorage}}, 0},
 		"a store that hangs": {stalling{errs: []error{backend.ErrUnavailable}, forever: true}, 0},
 	} {
@@ -46,4 +46,12 @@ func TestGroupsAreLoadedOnceTheFirstWriteHasEnded(t *testing.T) {
 			require.Len(t, entries, c.entries, name)
 		})
 	}
+}
+
+func TestGroupsSurviveARestartAlthoughTheFirstWriteFailed(t *testing.T) {
+	s := newStore(t)
+	l := Ledger(&stalling{Backend: s.Backend, errs: []error{backend.ErrStorage}})
+	require.NoError(t, l.EachGroup(t.Context(), func(string, []byte) error { return nil }))
+	require.NoError(t, l.SaveGroup(t.Context(), "g", []byte("\x01members")))
+	require.Equal(t, map[string]string{"g": "\x01members"}, s.load())
 }

@@ -17,15 +17,23 @@ import (
 // coordinator could load groups that are outdated by the time of its own promotion, or expire the offsets of a group
 // whose members it does not know.
 func Ledger(b backend.Backend) coordinator.Ledger {
-	r, store := scaleout.RolesOf(b), &retainingLedger{Ledger: b, backend: b}
+	r, store := scaleout.RolesOf(b), &groupStore{backend: b, handover: handoverEntry{entries: b}}
 	if r == nil {
 		return store
 	}
 	return ledger{store, promoted(r)}
 }
 
+// groupStore is the backend as a coordinator.Ledger that is safe after a change of coordinator; see handover.go.
+type groupStore struct {
+	backend  backend.Backend
+	handover handoverEntry
+	loaded   atomic.Bool // EachGroup has succeeded
+}
+
+// ledger is a groupStore that refuses the calls of a coordinator until the promotion.
 type ledger struct {
-	*retainingLedger
+	*groupStore
 	promoted *atomic.Bool
 }
 
@@ -33,19 +41,19 @@ func (l ledger) EachGroup(ctx context.Context, each func(group string, state []b
 	if !l.promoted.Load() {
 		return backend.ErrNotController
 	}
-	return l.retainingLedger.EachGroup(ctx, each)
+	return l.groupStore.EachGroup(ctx, each)
 }
 
 func (l ledger) SaveGroup(ctx context.Context, group string, state []byte) error {
 	if !l.promoted.Load() {
 		return backend.ErrNotController
 	}
-	return l.retainingLedger.SaveGroup(ctx, group, state)
+	return l.groupStore.SaveGroup(ctx, group, state)
 }
 
 func (l ledger) ExpireOffsets(ctx context.Context, group string, before time.Time, keep func(topic string) bool) (int, error) {
 	if !l.promoted.Load() {
 		return 0, backend.ErrNotController
 	}
-	return l.retainingLedger.ExpireOffsets(ctx, group, before, keep)
+	return l.groupStore.ExpireOffsets(ctx, group, before, keep)
 }

@@ -91,9 +91,10 @@ func leftoverID(i int) string {
 }
 
 // addLeftovers stores n groups with one offset each. Group i has committed at(i). If state is not nil, every second
-// group also has that saved state.
+// group also has that saved state. The store has saved its groups since long before.
 func addLeftovers(t testing.TB, store backend.Backend, n int, state []byte, at func(i int) time.Time) {
 	ctx := t.Context()
+	require.NoError(t, store.ChangeEntries(ctx, format.KindOffsetsRetention, map[string][]byte{format.GroupsSavedSince: []byte("1")}))
 	topic, err := store.CreateTopic(ctx, backend.NewTopic{Name: "t", Partitions: 1})
 	require.NoError(t, err)
 	add := func(i int) error {
@@ -122,7 +123,6 @@ func addLeftovers(t testing.TB, store backend.Backend, n int, state []byte, at f
 // overfill stores 100 groups, of which group i is i days old, and scans them with a budget that their offsets exceed.
 // It returns the ages of those that still have their offset.
 func overfill(t *testing.T, store backend.Backend) (c *durable.Coordinator, kept []int) {
-	require.NoError(t, store.ChangeEntries(t.Context(), format.KindOffsetsRetention, map[string][]byte{retentionStart: []byte("1")}))
 	addLeftovers(t, store, 100, nil, func(i int) time.Time { return time.Now().Add(-time.Duration(i) * 24 * time.Hour) })
 	c, scan := loadGroups(t, store, 6000)
 	scan()
@@ -183,7 +183,7 @@ func TestAScanDropsNoSavedState(t *testing.T) {
 	store := embeddedtest.Open(t)
 	addLeftovers(t, store, 2, stateOfALeftGroup(t), func(int) time.Time { return time.Now() })
 	_, scan := loadGroups(t, store, 1<<20)
-	require.NoError(t, forgetSwitch(t.Context(), store)) // as if the time of the switch could not be stored
+	require.NoError(t, deleteHandover(t.Context(), store)) // as if the time of the switch could not be stored
 	scan()
 	saved := 0
 	require.NoError(t, store.EachGroup(t.Context(), func(_ string, state []byte) error {

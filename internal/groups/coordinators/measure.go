@@ -14,16 +14,16 @@ import (
 const offsetBytes = 48
 
 // MeasureOffsets implements fullness.OffsetMeter. A backend without that capability has no limit to fill.
-func (l *retainingLedger) MeasureOffsets(ctx context.Context) (fullness.OffsetSpace, error) {
-	if meter, ok := backend.As[fullness.OffsetMeter](l.backend); ok {
+func (s *groupStore) MeasureOffsets(ctx context.Context) (fullness.OffsetSpace, error) {
+	if meter, ok := backend.As[fullness.OffsetMeter](s.backend); ok {
 		return meter.MeasureOffsets(ctx)
 	}
 	return fullness.OffsetSpace{}, nil
 }
 
 // MeasureGroup returns the approximate size of a group's offsets, and the time of its last commit.
-func (l *retainingLedger) MeasureGroup(ctx context.Context, group string) (bytes int64, lastCommit time.Time, _ error) {
-	offsets, err := l.backend.FetchOffsets(ctx, group, nil)
+func (s *groupStore) MeasureGroup(ctx context.Context, group string) (bytes int64, lastCommit time.Time, _ error) {
+	offsets, err := s.backend.FetchOffsets(ctx, group, nil)
 	for _, o := range offsets {
 		bytes += int64(offsetBytes + len(group) + len(o.Metadata))
 		if o.CommitTime.After(lastCommit) {

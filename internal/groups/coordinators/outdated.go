@@ -6,47 +6,89 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/iggykafka/gateway/internal/groups/failedjobs"
 	"github.com/iggykafka/gateway/internal/storage/format"
 )
 
-// A coordinator that does not persist groups leaves the saved ones as they are, while their members get new IDs. If
-// they were loaded again, a running static member would be fenced by its own former ID, and the other members would
-// wait for the sessions of theirs to end. Such a coordinator deletes the time of the switch,
-// but not the entry groupsSaved. So the saved groups are outdated if the store has that entry and no time.
+// This file saves groups, and loads them unless they may be outdated. Suppose that an operator tries the durable
+// coordinator, goes back to memory, and later switches to durable again. While memory runs, the saved groups stay as
+// they are, but their members get new IDs. If those groups were loaded, a running static member would be fenced by its
+// own former ID, and the other members would wait for the sessions of their former IDs to end.
+//
+// So saved groups are loaded only if the previous run is known to have saved its groups (see handover.go). Otherwise
+// they are deleted, and their members join again.
 
-// groupsSaved names the entry which says that a persistent coordinator has run, and has stored the time of its switch.
-const groupsSaved = "saved"
+// concurrentDeletions is the number of deletions that share a sync of the store.
+const concurrentDeletions = 256
 
-// concurrentDrops is the number of deletions that share a sync of the store.
-const concurrentDrops = 256
-
-// groupsAreOutdated reports whether another coordinator has run since the groups were saved.
-func groupsAreOutdated(entries map[string][]byte) bool {
-	return entries[groupsSaved] != nil && entries[retentionStart] == nil
+// EachGroup implements coordinator.Ledger. Its first call that succeeds is the coordinator's load. Later calls are scans
+// by the running coordinator, whose groups are never outdated.
+func (s *groupStore) EachGroup(ctx context.Context, each func(group string, state []byte) error) error {
+	if s.loaded.Load() {
+		return s.scan(ctx, each)
+	}
+	return s.load(ctx, each)
 }
 
-// markSaved stores the entry groupsSaved. The store must already have the time of the switch.
-func (l *retainingLedger) markSaved(ctx context.Context) error {
-	return l.backend.ChangeEntries(ctx, format.KindOffsetsRetention, map[string][]byte{groupsSaved: []byte("true")})
-}
-
-// dropSavedGroups deletes the saved state of all groups. Committed offsets stay. So does a state in a newer format,
-// for which the coordinator refuses to start.
-func (l *retainingLedger) dropSavedGroups(ctx context.Context) error {
-	var outdated []string
-	err := l.Ledger.EachGroup(ctx, func(group string, state []byte) error {
-		if state != nil && !errors.Is(format.GroupSnapshot.Check(state), format.ErrNewer) {
-			outdated = append(outdated, group)
-		}
-		return nil
-	})
+// load creates the handover's entry last. If the gateway crashes before that, the next run finds no entry either, and
+// deletes the rest of the outdated groups.
+func (s *groupStore) load(ctx context.Context, each func(group string, state []byte) error) error {
+	handover, err := s.handover.read(ctx)
 	if err != nil {
 		return err
 	}
-	var drops errgroup.Group
-	drops.SetLimit(concurrentDrops)
-	for _, group := range outdated {
-		drops.Go(func() error { return l.SaveGroup(ctx, group, nil) })
+	if handover.ThisRun {
+		if err := s.deleteSavedGroups(ctx); err != nil {
+			return err
+		}
 	}
-	return drops.Wait()
+	if err := s.scan(ctx, each); err != nil {
+		return err
+	}
+	s.loaded.Store(true)
+	// A failure of this write does not fail the load, because SaveGroup and ExpireOffsets try it again.
+	_ = awaitWrite(ctx, func() error { return s.handover.create(ctx, handover) })
+	return nil
+}
+
+// SaveGroup implements coordinator.Ledger. If load could not create the handover's entry, SaveGroup tries again,
+// because the next run would otherwise delete what this one saves.
+func (s *groupStore) SaveGroup(ctx context.Context, group string, state []byte) error {
+	if handover, loaded := s.Handover(); loaded {
+		_ = s.handover.create(ctx, handover) // the next call tries again
+	}
+	return s.backend.SaveGroup(ctx, group, state)
+}
+
+// scan leaves out the bookmarks of share groups, which are stored as the offsets of a group that has no consumers.
+func (s *groupStore) scan(ctx context.Context, each func(group string, state []byte) error) error {
+	return s.backend.EachGroup(ctx, func(group string, state []byte) error {
+		if failedjobs.IsBookmarkGroup(group) {
+			return nil
+		}
+		return each(group, state)
+	})
+}
+
+// deleteSavedGroups deletes the saved state of all groups, and keeps their offsets. If any state has a newer format,
+// it deletes nothing: the coordinator will refuse to start, and must leave the store as it was.
+func (s *groupStore) deleteSavedGroups(ctx context.Context) error {
+	var saved []string
+	hasNewer := false
+	err := s.backend.EachGroup(ctx, func(group string, state []byte) error {
+		if state != nil {
+			saved = append(saved, group)
+			hasNewer = hasNewer || errors.Is(format.GroupSnapshot.Check(state), format.ErrNewer)
+		}
+		return nil
+	})
+	if err != nil || hasNewer {
+		return err
+	}
+	var deletions errgroup.Group
+	deletions.SetLimit(concurrentDeletions)
+	for _, group := range saved {
+		deletions.Go(func() error { return s.backend.SaveGroup(ctx, group, nil) })
+	}
+	return deletions.Wait()
 }

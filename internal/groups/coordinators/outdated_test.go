@@ -8,35 +8,98 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/iggykafka/gateway/coordinator"
+	"github.com/iggykafka/gateway/coordinator/durable"
 	"github.com/iggykafka/gateway/coordinator/memory"
 	"github.com/iggykafka/gateway/core/backend"
+	"github.com/iggykafka/gateway/internal/storage/format"
 )
+
+// load returns the groups that a new run loads, with their states.
+func (s store) load() map[string]string {
+	groups := map[string]string{}
+	require.NoError(s.t, Ledger(s.Backend).EachGroup(s.t.Context(), func(group string, state []byte) error {
+		groups[group] = string(state)
+		return nil
+	}))
+	return groups
+}
+
+func (s store) save(groups map[string]string) {
+	for group, state := range groups {
+		require.NoError(s.t, s.SaveGroup(s.t.Context(), group, []byte(state)))
+	}
+}
 
 func TestGroupsThatTheMemoryCoordinatorHasOutdatedAreDropped(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newStore(t)
-		load := func() map[string]string {
-			groups := map[string]string{}
-			require.NoError(t, Ledger(s.Backend).EachGroup(t.Context(), func(group string, state []byte) error {
-				groups[group] = string(state)
-				return nil
-			}))
-			return groups
-		}
-		saved := map[string]string{"g": "\x01members", "without offsets": "\x01members", "newer": "\x7fmembers"}
-		for group, state := range saved {
-			require.NoError(t, s.SaveGroup(t.Context(), group, []byte(state)))
-		}
-		require.Equal(t, saved, load(), "an earlier release may have stored no time of the switch")
-		require.Equal(t, saved, load(), "a restart is no switch")
+		s.load()
+		saved := map[string]string{"g": "\x01members", "without offsets": "\x01members"}
+		s.save(saved)
+		require.Equal(t, saved, s.load(), "a restart is no switch")
 
 		require.True(t, s.keeps(memory.Module, time.Second))
-		left := map[string]string{"g": "", "newer": "\x7fmembers"}
-		require.Equal(t, left, load())
-		require.Equal(t, left, load(), "a restart does not bring them back")
+		left := map[string]string{"g": ""}
+		require.Equal(t, left, s.load())
+		require.Equal(t, left, s.load(), "a restart does not bring them back")
 
-		require.NoError(t, s.SaveGroup(t.Context(), "g", []byte("\x01new members")))
-		require.Equal(t, "\x01new members", load()["g"])
+		s.save(map[string]string{"g": "\x01new members"})
+		require.Equal(t, "\x01new members", s.load()["g"])
+	})
+}
+
+// Release 1.0.0-rc.9 stores the entry "saved" too, and earlier ones do not.
+func TestOnlyTheTimeOfTheSwitchDecidesWhetherGroupsLoad(t *testing.T) {
+	for _, c := range []struct {
+		entries map[string][]byte
+		want    string
+	}{
+		{map[string][]byte{"start": []byte("1"), "saved": []byte("true")}, "\x01members"},
+		{map[string][]byte{"start": []byte("1")}, "\x01members"},
+		{map[string][]byte{"saved": []byte("true")}, ""},
+		{map[string][]byte{"start": []byte("damaged")}, ""},
+		{nil, ""},
+	} {
+		s := newStore(t)
+		s.save(map[string]string{"g": "\x01members"})
+		require.NoError(t, s.ChangeEntries(t.Context(), format.KindOffsetsRetention, c.entries))
+		require.Equal(t, map[string]string{"g": c.want}, s.load(), "%q", c.entries)
+	}
+}
+
+func TestNoGroupIsDroppedIfOneHasANewerFormat(t *testing.T) {
+	s := newStore(t)
+	saved := map[string]string{"g": "\x01members", "newer": "\x7fmembers"}
+	s.save(saved)
+	require.Equal(t, saved, s.load())
+}
+
+func TestStaticMemberIsNotFencedByAnEarlierTrialOfDurable(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s, cfg := newStore(t), coordinator.DefaultConfig()
+		request := coordinator.JoinRequest{
+			Group: "g", InstanceID: new("static"), SessionTimeout: time.Minute, RebalanceTimeout: time.Minute,
+			ProtocolType: "consumer", Protocols: []coordinator.Protocol{{Name: "range"}},
+		}
+		join := func(c coordinator.Coordinator) coordinator.HeartbeatRequest {
+			joined := c.Join(t.Context(), request)
+			require.Equal(t, coordinator.None, joined.Code)
+			return coordinator.HeartbeatRequest{Group: "g", InstanceID: request.InstanceID, MemberID: joined.MemberID, Generation: joined.Generation}
+		}
+		// The trial saves its groups without any entry, as a short run of 1.0.0-rc.8 does.
+		trial := durable.New(cfg, s.Backend, nil)
+		require.NoError(t, trial.Start(t.Context()))
+		join(trial)
+		require.NoError(t, trial.Stop(t.Context()))
+
+		heartbeat := join(memory.New(cfg))
+
+		c := durable.New(cfg, Ledger(s.Backend), nil)
+		require.NoError(t, c.Start(t.Context()))
+		defer func() { require.NoError(t, c.Stop(t.Context())) }()
+		require.Equal(t, coordinator.UnknownMemberID, c.Heartbeat(t.Context(), heartbeat))
+		join(c)
 	})
 }
 

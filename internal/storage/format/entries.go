@@ -22,6 +22,10 @@ const (
 // value is random bytes, so it cannot have a marker.
 const SCRAMSecret = "fakes"
 
+// GroupsSavedSince names the entry of KindOffsetsRetention. Its value is the time, in ms since the epoch, since which
+// every run of the gateway has saved its groups.
+const GroupsSavedSince = "start"
+
 // RestoreID names the entry of KindRestore. Its value is a random text, which every restore that
 // fences clients replaces.
 const RestoreID = "id"

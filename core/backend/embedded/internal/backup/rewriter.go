@@ -2,6 +2,7 @@ package backup
 
 import (
 	"crypto/rand"
+	"strconv"
 	"time"
 
 	"github.com/iggykafka/gateway/core/backend/embedded/internal/kv"
@@ -35,9 +36,10 @@ func NewRewriter(fence func(saved []byte, now time.Time) []byte, now time.Time) 
 func (r *Rewriter) add(to *kv.Batch, key, value []byte) {
 	switch key[0] {
 	case schema.KeyEntry:
-		kind, _, _ := schema.SplitEntry(key)
-		if kind == format.KindOffsetsRetention {
-			return // without it, the retention of offsets counts from the next start
+		kind, name, _ := schema.SplitEntry(key)
+		if kind == format.KindOffsetsRetention && name == format.GroupsSavedSince {
+			// The retention of offsets counts from this time. Without the entry, the next start would delete the saved groups.
+			value = strconv.AppendInt(nil, r.now.UnixMilli(), 10)
 		}
 		if kind == format.KindTransaction && r.fence != nil {
 			value = r.fence(value, r.now)
