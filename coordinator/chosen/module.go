@@ -32,9 +32,10 @@ type Out struct {
 	Candidate Candidate `group:"gateway.coordinators"`
 }
 
-// Module provides the chosen coordinator, wrapped in the decorators of plugins (chain.Applies
-// declares that this module does the wrapping). It requires a coordinator.Config. Startup fails
-// if no candidate has the configured name, or if two candidates share a name.
+// Module provides the chosen coordinator, wrapped in the decorators of plugins. It requires a coordinator.Config.
+// Startup fails if no candidate has the configured name, or if two candidates share a name.
+//
+// Package choice finds the candidate, and package chain wraps it; chain.Applies declares that this module does so.
 var Module = fx.Module("coordinator", fx.Provide(provide, listChoices), chain.Applies[coordinator.Coordinator]())
 
 type params struct {
@@ -46,6 +47,8 @@ type params struct {
 // key selects a candidate by the value of groups.coordinator.
 var key = choice.Key[Candidate]{
 	Name: "groups.coordinator", Kind: "coordinators", NameOf: func(c Candidate) string { return c.Name },
+	// If two candidates share a name, package wiring adds to the error who has provided candidates. With AllModules,
+	// it names the gateway's own modules as well as plugins.
 	Group: wiring.Group{Name: "gateway.coordinators", What: "coordinators", AllModules: true},
 }
 
@@ -54,7 +57,8 @@ var key = choice.Key[Candidate]{
 func listChoices(p params) choice.Out { return key.Tell(p.Candidates) }
 
 func provide(p params, decorators chain.In[coordinator.Coordinator]) (coordinator.Coordinator, error) {
-	chosen, _, err := key.Of(p.Config.Coordinator, p.Candidates) // the candidate with the configured name
+	// Every valid value of this key names a candidate, so Of has found one unless it returns an error.
+	chosen, _, err := key.Of(p.Config.Coordinator, p.Candidates)
 	if err != nil {
 		return nil, err
 	}

@@ -36,9 +36,12 @@ type member struct {
 	held           []partition // sorted; the partitions that it is assigned or has yet to revoke
 	target         []partition // sorted; the partitions that the assignor wants it to have
 
-	matchedCatalog uint64    // the version of the topic list that its topic regex was matched against
+	// These fields describe the last time that the member matched its topic regex against the list of topics.
+	matchedCatalog uint64    // the version of that list
 	rematchAt      time.Time // when to match again, because ACLs may have changed
-	lastRematch    uint64    // the number of the last rematch that began before its match
+	// lastRematch is the number of the group's latest rematch at that time. A rematch asks the members to match again
+	// (see rematch.go), so the member has yet to take part in any rematch with a higher number.
+	lastRematch uint64
 
 	index int // the position in state.Members; valid only after state.indexMembers
 }

@@ -23,7 +23,8 @@ type AckBatch interface {
 	}
 }
 
-// maxAcks bounds the runs of equal acknowledgements for one partition. No window has as many records.
+// maxAcks bounds the runs of equal acknowledgements for one partition. A share partition never has that many records in
+// flight, so no valid request reaches it.
 const maxAcks = 1 << 15
 
 // Acknowledgement is the outcome of a member's acknowledgements for one partition.
@@ -65,6 +66,8 @@ func Acknowledge[B AckBatch](ctx context.Context, a Acknowledger, p backend.Part
 		apply = a.Service.AcknowledgeLast
 	}
 	commit, err := apply(a.Member, p, acks)
+	// After a renewal, the member may work for another lock duration without sending anything, and its connection must
+	// not be closed as idle meanwhile. Other acknowledgements start no lock, and Fetch does the same for new locks.
 	if a.Renews && err == nil {
 		a.Service.ExpectWork(ctx, a.Member)
 	}
