@@ -3,6 +3,8 @@ package plugin
 import (
 	"context"
 
+	"go.uber.org/zap"
+
 	"github.com/iggykafka/gateway/coordinator"
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/internal/plugins/commitorder"
@@ -38,11 +40,11 @@ type BackendDecorator func(next backend.Backend) backend.Backend
 // coordinator.As.
 type CoordinatorDecorator func(next coordinator.Coordinator) coordinator.Coordinator
 
-func (d BackendDecorator) wrap(next backend.Backend, concurrent bool) backend.Backend {
+func (d BackendDecorator) wrap(next backend.Backend, concurrent bool, log *zap.Logger) backend.Backend {
 	if d == nil {
 		return next
 	}
-	commits := new(commitorder.Decorator)
+	commits := commitorder.NewDecorator(log)
 	inner := &innerBackend{Backend: next, commits: commits}
 	inner.Offer = fastpath.NewOffer(inner, fastpath.Of(next))
 	outer := d(inner)

@@ -8,6 +8,7 @@ import (
 	"sync"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+	"go.uber.org/zap"
 
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/internal/plugins/commitorder"
@@ -97,8 +98,8 @@ func (m Middleware) wrap(plugin string, next handler.Handler) handler.Handler {
 }
 
 // inCommitOrder returns the middleware for OffsetCommit of a plugin that expects one call at a time.
-func (m Middleware) inCommitOrder() Middleware {
-	fn, order := m.fn, new(commitorder.Order)
+func (m Middleware) inCommitOrder(log *zap.Logger) Middleware {
+	fn, order := m.fn, commitorder.New(log)
 	if fn == nil {
 		return m
 	}
@@ -111,10 +112,7 @@ func (m Middleware) inCommitOrder() Middleware {
 				resp, err = next(ctx)
 				return err
 			})
-			if err != nil {
-				return nil, err
-			}
-			return resp, nil
+			return resp, err
 		})
 	}
 	return m

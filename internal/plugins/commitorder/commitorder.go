@@ -15,8 +15,12 @@
 // # Why a wait can time out
 //
 // Say that a plugin holds a lock while it passes a commit on, releases it, and takes it again before it returns. The second
-// commit may get the lock in between, and then waits for the first one, which waits for the lock. The second commit fails
-// after stallTimeout, with an error that clients retry, and the plugin then gets one commit at a time for serialPeriod.
+// commit may get the lock in between, and then waits for the first one, which waits for the lock. From outside, that
+// looks like a slow plugin. So the wait has a timeout, after which the commits in flight no longer wait for each other in
+// the plugin. The plugin then gets one commit at a time for serialPeriod.
+//
+// Those commits are stored, so the plugin gets their true results. Only if a decorator also writes a second time do they
+// fail, because that write may have replaced them.
 //
 // # Why not return to the plugin before the sync?
 //
@@ -25,12 +29,13 @@
 package commitorder
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"go.uber.org/zap"
 
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/internal/requests"
@@ -38,26 +43,51 @@ import (
 
 const (
 	// stallTimeout is how long a commit that has its result may stay in the plugin before the next one stops waiting.
-	stallTimeout = 5 * time.Second
+	// It is shorter than the default request and session timeouts of Kafka's clients.
+	stallTimeout = 20 * time.Second
+	// lockTimeout replaces stallTimeout if the plugin passed the next commit on only after the previous one had its
+	// result. A plugin that holds a mutex during the call always does that, and others rarely do.
+	lockTimeout = 5 * time.Second
 	// serialPeriod is how long a plugin gets one commit of a connection at a time after such a stall.
 	serialPeriod = time.Minute
 )
 
-var errStalled = fmt.Errorf("%w: a plugin has not returned from the connection's previous commit within %v", backend.ErrUnavailable, stallTimeout)
+var errOverwritten = fmt.Errorf("%w: a plugin has stalled, and may have replaced this commit with an earlier one", backend.ErrUnavailable)
 
-// Order orders the commits in one middleware or decorator. The zero value is ready for concurrent use.
+// Order orders the commits in one middleware or decorator. It is safe for concurrent use.
 type Order struct {
+	log *zap.Logger
+
 	mu          sync.Mutex
 	last        map[requests.Connection]*place // only for connections with a commit in flight
 	serialUntil time.Time
 }
 
+// New returns an Order that reports stalls to log.
+func New(log *zap.Logger) *Order {
+	return &Order{log: log, last: map[requests.Connection]*place{}}
+}
+
+// flight is the state that a connection's commits share while they are in flight together.
+type flight struct {
+	rewrite atomic.Bool // one of them has written a second time
+	stalled atomic.Bool // the wait for one of them has timed out
+}
+
 // place is the position of a commit among those of its connection.
 type place struct {
+	*flight
 	resumed chan struct{} // closed once the plugin has the commit's result
 	left    chan struct{} // closed once the commit and all before it have left the plugin
-	// rewrite is shared by the commits that are in flight together. It is set when one of them writes a second time.
-	rewrite *atomic.Bool
+}
+
+func isClosed(c <-chan struct{}) bool {
+	select {
+	case <-c:
+		return true
+	default:
+		return false
+	}
 }
 
 // Enter begins a commit, before the plugin gets it. The caller must call Leave after the plugin has returned.
@@ -65,10 +95,11 @@ func (o *Order) Enter(ctx context.Context) *Commit {
 	c := &Commit{order: o, connection: requests.ConnectionOf(ctx)}
 	o.mu.Lock()
 	last := o.last[c.connection]
-	// Without this wait, a client that never pauses would pass the flag rewrite on to all its commits.
-	waits := last != nil && (last.rewrite.Load() || time.Now().Before(o.serialUntil))
+	serial := time.Now().Before(o.serialUntil)
 	o.mu.Unlock()
-	if waits {
+	// If the last commit has its result, there is no sync to share. And a client that never pauses would pass the flags
+	// of a flight on to all its commits.
+	if last != nil && (serial || isClosed(last.resumed) || last.rewrite.Load() || last.stalled.Load()) {
 		<-last.left
 	}
 	return c
@@ -81,12 +112,9 @@ func (o *Order) join(connection requests.Connection) (own, before *place) {
 	defer o.mu.Unlock()
 	before = o.last[connection]
 	if before != nil {
-		own.rewrite = before.rewrite
+		own.flight = before.flight
 	} else {
-		own.rewrite = new(atomic.Bool)
-	}
-	if o.last == nil {
-		o.last = map[requests.Connection]*place{}
+		own.flight = new(flight)
 	}
 	o.last[connection] = own
 	return own, before
@@ -101,23 +129,36 @@ func (o *Order) remove(connection requests.Connection, p *place) {
 	close(p.left)
 }
 
-// await waits until the commit at a place has left the plugin. The place may be nil.
-func (o *Order) await(p *place) error {
-	if p == nil {
-		return nil
+// rewriteAll has the commits in flight on all connections written again.
+func (o *Order) rewriteAll() {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	for _, p := range o.last {
+		p.rewrite.Store(true)
 	}
+}
+
+// await waits until the commit at a place has left the plugin, and reports whether it has. Only the first wait of a
+// flight that times out takes time.
+func (o *Order) await(p *place, timeout time.Duration) bool {
 	<-p.resumed
-	timeout := time.NewTimer(stallTimeout)
-	defer timeout.Stop()
+	if p.stalled.Load() {
+		return isClosed(p.left)
+	}
+	timer := time.NewTimer(timeout)
+	defer timer.Stop()
 	select {
 	case <-p.left:
-		return nil
-	case <-timeout.C:
+		return true
+	case <-timer.C:
 	}
+	p.stalled.Store(true)
+	o.log.Warn("a plugin has not returned from a commit of offsets; it gets one commit of a connection at a time for a while",
+		zap.Duration("waited", timeout), zap.Duration("period", serialPeriod))
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	o.serialUntil = time.Now().Add(serialPeriod)
-	return errStalled
+	return false
 }
 
 // Commit is one call of the plugin. The plugin may pass it on from any goroutine, even after it has returned.
@@ -125,8 +166,11 @@ type Commit struct {
 	order      *Order
 	connection requests.Connection // 0 for the gateway's own commits, which have no order
 
+	overtook atomic.Bool // the plugin got the result while an earlier commit was still in it
+
 	mu          sync.Mutex
-	own, before *place // nil until the plugin passes the commit on
+	own, before *place        // nil until the plugin passes the commit on
+	timeout     time.Duration // of the wait for before
 	queued      bool
 	hasLeft     bool
 }
@@ -142,8 +186,19 @@ func (c *Commit) join() (own, before *place, first bool) {
 	first = c.own == nil
 	if first {
 		c.own, c.before = c.order.join(c.connection)
+		c.timeout = stallTimeout
+		if c.before != nil && isClosed(c.before.resumed) {
+			c.timeout = lockTimeout
+		}
 	}
 	return c.own, c.before, first
+}
+
+// await waits for the commit at the place before, which may be nil.
+func (c *Commit) await(before *place) {
+	if before != nil && !c.order.await(before, c.timeout) {
+		c.overtook.Store(true)
+	}
 }
 
 // Next runs the call of next that a middleware makes, and then waits until the middleware may have its result.
@@ -154,7 +209,8 @@ func (c *Commit) Next(next func() error) error {
 	}
 	defer close(own.resumed)
 	err := next()
-	return cmp.Or(err, c.order.await(before))
+	c.await(before)
+	return err
 }
 
 // Write is Next for a decorator, which may write any number of times. write stores the offsets, and may run twice.
@@ -166,14 +222,12 @@ func (c *Commit) Write(ctx context.Context, queued func(), write func(context.Co
 		return write(ctx)
 	case !first:
 		own.rewrite.Store(true)
-		if err := c.order.await(before); err != nil {
-			return err
-		}
+		c.await(before)
 		return write(ctx)
 	}
 	defer close(own.resumed)
 	err := write(backend.WithQueued(ctx, func() { c.notify(queued) }))
-	err = cmp.Or(err, c.order.await(before))
+	c.await(before)
 	if err == nil && before != nil && own.rewrite.Load() {
 		return write(ctx)
 	}
@@ -189,7 +243,10 @@ func (c *Commit) notify(queued func()) {
 	}
 }
 
-// Leave ends the commit.
+// mayBeOverwritten reports whether an earlier commit may have written after this one's last write. It is valid after Leave.
+func (c *Commit) mayBeOverwritten() bool { return c.overtook.Load() && c.own.rewrite.Load() }
+
+// Leave ends the commit, once the connection's earlier commits have ended.
 func (c *Commit) Leave() {
 	c.mu.Lock()
 	c.hasLeft = true

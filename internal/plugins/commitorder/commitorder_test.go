@@ -12,6 +12,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 	"go.uber.org/goleak"
+	"go.uber.org/zap"
+	"go.uber.org/zap/zaptest/observer"
 
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/internal/requests"
@@ -39,6 +41,8 @@ func commitsOf(offset int64) []backend.Commit {
 type scene struct {
 	t          *testing.T
 	decorators []*Decorator
+	log        *zap.Logger
+	stalls     *observer.ObservedLogs
 
 	mu      sync.Mutex
 	random  *rand.Rand
@@ -50,6 +54,8 @@ type scene struct {
 func run(t *testing.T, seed uint64, test func(*scene)) {
 	synctest.Test(t, func(t *testing.T) {
 		s := &scene{t: t, random: rand.New(rand.NewPCG(seed, 1)), syncs: map[time.Time]bool{}, failing: map[int64]bool{}} // #nosec G404 -- a seeded test
+		core, stalls := observer.New(zap.WarnLevel)
+		s.log, s.stalls = zap.New(core), stalls
 		test(s)
 		for _, d := range s.decorators {
 			require.Empty(t, d.order.last)
@@ -75,7 +81,7 @@ func (s *scene) store(ctx context.Context, offset int64) (err error) {
 }
 
 func (s *scene) decorate(inner commitFunc, decorator func(next commitFunc) commitFunc) commitFunc {
-	d := new(Decorator)
+	d := NewDecorator(s.log)
 	s.decorators = append(s.decorators, d)
 	outer := decorator(func(ctx context.Context, offset int64) error {
 		return d.Write(ctx, committer{commit: inner}, "g", commitsOf(offset))
@@ -120,6 +126,17 @@ func retrying(next commitFunc) commitFunc {
 	}
 }
 
+// retryingLate retries after the commits behind it have stopped waiting.
+func retryingLate(next commitFunc) commitFunc {
+	return func(ctx context.Context, offset int64) error {
+		if next(ctx, offset) == nil {
+			return nil
+		}
+		time.Sleep(2 * stallTimeout)
+		return next(ctx, offset)
+	}
+}
+
 func passing(next commitFunc) commitFunc { return next }
 
 // locking holds a lock during each call. The lock is a channel, because the clock stands still during a wait for a mutex.
@@ -158,7 +175,7 @@ func TestPluginGetsResultsInOrder(t *testing.T) {
 			}
 			commit := s.decorate(s.store, copying)
 			if kind == "middleware" {
-				order := new(Order)
+				order := New(s.log)
 				commit = func(ctx context.Context, offset int64) error {
 					c := order.Enter(ctx)
 					defer c.Leave()
@@ -177,7 +194,7 @@ func TestPluginGetsResultsInOrder(t *testing.T) {
 }
 
 func TestNoWriteOvertakesAnAcknowledgedCommit(t *testing.T) {
-	kinds := []func(commitFunc) commitFunc{retrying, passing, locking, twice, inGoroutine}
+	kinds := []func(commitFunc) commitFunc{retrying, retryingLate, passing, locking, twice, inGoroutine}
 	for seed := range uint64(200) {
 		run(t, seed, func(s *scene) {
 			commit := commitFunc(s.store)
@@ -272,9 +289,69 @@ func TestPluginThatLocksTwiceDoesNotHang(t *testing.T) {
 				return errors.Join(locked(ctx, offset), locked(ctx, -1))
 			}
 		})
-		errs := s.pipeline(10, commit)
-		require.NoError(s.t, errs[0])
-		require.ErrorIs(s.t, errs[1], backend.ErrUnavailable)
-		require.NoError(s.t, errors.Join(errs[3:]...))
+		require.NoError(s.t, errors.Join(s.pipeline(10, commit)...))
+		require.Equal(s.t, []int64{0, 1, 2, 3, 4, 5, 6, 7, 8, 9}, s.written)
+		require.Equal(s.t, 1, s.stalls.FilterField(zap.Duration("waited", lockTimeout)).Len())
+	})
+}
+
+func TestSlowPluginFailsNoCommit(t *testing.T) {
+	for delay, stalls := range map[time.Duration]int{2 * lockTimeout: 0, 20 * stallTimeout: 1} {
+		run(t, 1, func(s *scene) {
+			copied := make(chan int64, 20)
+			commit := s.decorate(s.store, func(next commitFunc) commitFunc {
+				return func(ctx context.Context, offset int64) error {
+					err := next(ctx, offset)
+					if offset == 3 {
+						time.Sleep(delay)
+					}
+					copied <- offset
+					return err
+				}
+			})
+			require.NoError(s.t, errors.Join(s.pipeline(cap(copied), commit)...))
+			require.Equal(s.t, stalls, s.stalls.Len())
+			require.IsIncreasing(s.t, s.written)
+			if stalls == 0 {
+				for _, offset := range s.written {
+					require.Equal(s.t, offset, <-copied)
+				}
+			}
+		})
+	}
+}
+
+func TestCommitThatArrivesAfterTheSyncWaitsForASlowPlugin(t *testing.T) {
+	run(t, 1, func(s *scene) {
+		var copied []int64
+		commit := s.decorate(s.store, func(next commitFunc) commitFunc {
+			return func(ctx context.Context, offset int64) error {
+				defer func() { copied = append(copied, offset) }()
+				defer time.Sleep(time.Duration(1-offset) * 2 * stallTimeout)
+				return next(ctx, offset)
+			}
+		})
+		errs := s.pipeline(2, func(ctx context.Context, offset int64) error {
+			time.Sleep(time.Duration(offset) * 2 * time.Second)
+			return commit(ctx, offset)
+		})
+		require.NoError(s.t, errors.Join(errs...))
+		require.Equal(s.t, []int64{0, 1}, copied)
+	})
+}
+
+func TestRetryWithAnotherContextReplacesNoLaterCommit(t *testing.T) {
+	run(t, 1, func(s *scene) {
+		s.failing[1] = true
+		commit := s.decorate(s.store, func(next commitFunc) commitFunc {
+			return func(ctx context.Context, offset int64) error {
+				if next(ctx, offset) == nil {
+					return nil
+				}
+				return next(context.Background(), offset)
+			}
+		})
+		require.NoError(s.t, errors.Join(s.pipeline(4, commit)...))
+		require.Equal(s.t, []int64{0, 2, 3, 1, 2, 3}, s.written)
 	})
 }
