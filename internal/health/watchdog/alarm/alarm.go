@@ -24,6 +24,7 @@ const (
 //	Pending          Firing           the failures span Grace                       fail
 //	Pending, Firing  Suppressed       another problem with the cause is listed      Suppress
 //	Suppressed       Pending, Firing  a call or probe fails after that problem      fail
+//	Suppressed       Firing           a probe has the result WritesFail             Probed
 //	Suppressed       Firing           two probes are slow after that problem        probeWasSlow
 //	Suppressed       Firing           that problem ends soon after a failure        Unsuppress
 //	any              Inactive         a probe proves that the cause is gone         probePassed

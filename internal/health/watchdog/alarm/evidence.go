@@ -1,7 +1,7 @@
 package alarm
 
-// evidence is what the probes have shown about the cause of the failures. A probe that does not pass sets it to failing,
-// untestable or rejecting, whatever it was (Alarm.Probed). The other transitions are:
+// evidence is what the probes have shown about the cause of the failures. Any result but Passed and Timed sets it to
+// failing, untestable or rejecting, whatever it was (Alarm.Probed). The other transitions are:
 //
 //	failing, rejecting ──a quick probe passes──▶ passing ──a later call fails──▶ missingCause
 //
