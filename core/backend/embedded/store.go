@@ -46,7 +46,7 @@ type Store struct {
 	ranges       *segment.Ranges // counts the file descriptors that fetches hold for sendfile
 	offsetBudget *state.Budget   // limits the total size of committed offsets
 	recompressor *recompress.Converter
-	keyLimit     int // maximum number of record keys that a compaction pass indexes
+	keyLimit     int // maximum number of record keys in each table of a compaction pass
 	sizeLimit    sizelimit.Limit
 	limitReport  *cleaner.LimitReport
 	// producerLimit is the number of producers' keys that all partitions together keep in memory.

@@ -9,8 +9,8 @@
 //  3. A topic accepts what its source accepts. It gets the source's overrides, and the source's
 //     defaults where the target's differ. That includes limits that an older source has no config for.
 //  4. Only [Target.Apply] removes anything.
-//  5. ACLs change one by one. If the target denied a request before the changes, and the source denies it too, the
-//     target does not allow it in between.
+//  5. Changing the ACLs takes several steps. If the target denied a request before the changes, and the source denies it
+//     too, the target does not allow it in between.
 package provision
 
 import (

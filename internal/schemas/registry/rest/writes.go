@@ -29,7 +29,8 @@ func (r *request) describe(format string, args ...any) {
 
 // The catalog compares schemas in two ways. Their content is their text apart from the layout. Their meaning is what
 // remains when a client library prints them in its own way, so two schemas that differ only in a comment have the same
-// meaning. A registration compares contents, and a look-up compares meanings.
+// meaning. A look-up compares meanings. A registration compares contents first, but may also get a version that has only
+// the same meaning (existing and closestInstead).
 
 // register adds a schema to a subject, unless the subject has it. If the registration is refused, it falls back on a
 // look-up.

@@ -7,8 +7,9 @@ import (
 )
 
 // An owner that has been paused, or cut off from the server, may have been replaced without knowing it. This file tells
-// callers whether they may still act as the owner. Each write to the journal renews the lease, so the answer depends
-// on the time since the last successful write began. With a lease time of 10 s and a grace of 1.25 s, it is:
+// callers whether they may still act as the owner. A commit renews the lease as a renewal record does, but the copies
+// that a compaction writes to the next generation do not. The answer depends on the time since the last write that has
+// renewed it began. With a lease time of 10 s and a grace of 1.25 s, it is:
 //
 //	Up to 1.125 s   Confirmed: nobody can have taken over, and Current succeeds at once. That is 0.9 graces.
 //	Up to 7.5 s     Awaitable: Current waits for the next renewal. That is six graces.
