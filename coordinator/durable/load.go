@@ -86,6 +86,9 @@ func (c *Coordinator) loadOnce() (n int, err error) {
 	if err != nil {
 		return n, fmt.Errorf("load groups: %w", err)
 	}
+	if handover, _ := c.Handover(); handover.ThisRun { // another coordinator may have run since the groups were saved
+		c.host.MarkMembersUnconfirmed()
+	}
 	return n, nil
 }
 

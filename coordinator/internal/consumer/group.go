@@ -28,6 +28,7 @@ var _ machine.Machine = (*Group)(nil)
 type protocolMachine interface {
 	Step(now time.Time, e group.Event) []group.Effect
 	Tick(now time.Time) []group.Effect
+	EndSession(now time.Time, memberID string)
 	Postpone(d time.Duration)
 	Next() time.Time
 	AllExpired(now time.Time) bool
@@ -35,6 +36,8 @@ type protocolMachine interface {
 	Idle() bool
 	List() coordinator.Listing
 	History() []coordinator.Rebalance
+	MemberIDs() []string
+	HasMember(id string) bool
 	Generation() int32
 	EmptySince() time.Time
 	LastCommit() time.Time
@@ -55,6 +58,15 @@ func (g *Group) current() protocolMachine {
 
 // Classic returns the classic group, or nil if g is a consumer group.
 func (g *Group) Classic() *group.Group { return g.classic }
+
+// MemberIDs returns the IDs of all members.
+func (g *Group) MemberIDs() []string { return g.current().MemberIDs() }
+
+// HasMember reports whether the group has a member with the ID.
+func (g *Group) HasMember(id string) bool { return g.current().HasMember(id) }
+
+// EndSession makes a member's session end at now, so that the next Tick removes it.
+func (g *Group) EndSession(now time.Time, memberID string) { g.current().EndSession(now, memberID) }
 
 // Postpone moves every session and rebalance timeout later by d.
 func (g *Group) Postpone(d time.Duration) { g.current().Postpone(d) }

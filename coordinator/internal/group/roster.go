@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/iggykafka/gateway/coordinator"
+	"github.com/iggykafka/gateway/core/lists"
 )
 
 // find returns the member with an ID, or nil.
@@ -44,6 +45,14 @@ func (g *Group) checkMember(id string, instance *string) (*member, coordinator.C
 		return m, coordinator.None
 	}
 	return nil, coordinator.UnknownMemberID
+}
+
+// HasMember reports whether the group has a member with the ID.
+func (g *Group) HasMember(id string) bool { return g.find(id) != nil }
+
+// MemberIDs returns the IDs of all members.
+func (g *Group) MemberIDs() []string {
+	return lists.Map(g.members, func(m *member) string { return m.id })
 }
 
 // The members are a slice sorted by ID, and are found by binary search. The order makes

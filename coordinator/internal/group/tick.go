@@ -53,6 +53,14 @@ func (g *Group) expire(now time.Time) {
 	}
 }
 
+// EndSession makes a member's session end at now, so that the next tick removes it. It ignores an unknown ID.
+func (g *Group) EndSession(now time.Time, memberID string) {
+	if m := g.find(memberID); m != nil {
+		m.sessionDeadline = now
+		g.scheduleExpiry(now)
+	}
+}
+
 // Postpone moves every session and rebalance timeout later by d. The coordinator calls it after an
 // outage, and d is the time during which members' requests could not arrive.
 func (g *Group) Postpone(d time.Duration) {

@@ -19,6 +19,9 @@ func (c *Host) Join(ctx context.Context, r coordinator.JoinRequest) (result coor
 	if code := group.CheckJoin(&c.cfg, r); code != coordinator.None {
 		return coordinator.JoinResult{Code: code, MemberID: r.MemberID}
 	}
+	if r.InstanceID != nil { // the member ID of any other client may be one that it has just been given
+		c.settleUnconfirmed(r.Group, r.MemberID)
+	}
 	memberID, join := r.MemberID, group.Join{Request: r}
 	if memberID == "" {
 		join.NewID = c.newID(r)
@@ -64,6 +67,7 @@ func (c *Host) join(join group.Join) pendingCall {
 // Sync handles SyncGroup; see [coordinator.Syncer].
 func (c *Host) Sync(ctx context.Context, r coordinator.SyncRequest) (result coordinator.SyncResult) {
 	defer c.reportIfUnknown(r.Group, r.MemberID, &result.Code)
+	c.settleUnconfirmed(r.Group, r.MemberID)
 	pending := c.sync(r)
 	if pending.refusedBy() != "" {
 		c.sweepExpired()
@@ -90,6 +94,7 @@ func (c *Host) sync(r coordinator.SyncRequest) pendingCall {
 // Heartbeat refreshes a session; see [coordinator.Heartbeater].
 func (c *Host) Heartbeat(ctx context.Context, r coordinator.HeartbeatRequest) (code coordinator.Code) {
 	defer c.reportIfUnknown(r.Group, r.MemberID, &code)
+	c.settleUnconfirmed(r.Group, r.MemberID)
 	return c.applyImmediate(ctx, r.Group, func(n group.Call) group.Event { return group.Heartbeat{Call: n, Request: r} }).Code
 }
 
@@ -105,6 +110,7 @@ func (c *Host) CheckCommit(ctx context.Context, r coordinator.HeartbeatRequest) 
 	if r.Commit == nil || !r.Commit.Transactional { // otherwise the response goes to a producer
 		defer c.reportIfUnknown(r.Group, r.MemberID, &code)
 	}
+	c.settleUnconfirmed(r.Group, r.MemberID)
 	if c.persister != nil && r.Generation < 0 {
 		pending := c.commitByNonMember(r)
 		if pending.refusedBy() != "" {

@@ -50,6 +50,9 @@ func (c *Host) ConsumerHeartbeat(ctx context.Context, r coordinator.ConsumerHear
 	if refusal := consumer.Check(&c.env, r); refusal.Code != coordinator.None {
 		return refusal.ConsumerHeartbeatResult
 	}
+	if r.Epoch != coordinator.JoinEpoch {
+		c.settleUnconfirmed(r.Group, r.MemberID)
+	}
 	if r.MemberID == "" {
 		id := uuid.New()
 		r.MemberID = base64.RawURLEncoding.EncodeToString(id[:])

@@ -8,6 +8,7 @@
 // its groups are persistent: they are saved, and outlive their members. The owner then calls:
 //
 //   - [Host.Restore] and [Host.MakeRoom] for each saved group, and [Host.Reset] if it has to start that load again;
+//   - [Host.MarkMembersUnconfirmed], if the saved groups may be outdated;
 //   - [Host.Run], before the first request;
 //   - [Host.Close], at the end.
 //

@@ -27,6 +27,9 @@ var shareType = groupType{
 
 // ShareHeartbeat implements [coordinator.ShareGroups].
 func (c *Host) ShareHeartbeat(ctx context.Context, r coordinator.ShareHeartbeatRequest) coordinator.ShareHeartbeatResult {
+	if r.Epoch != coordinator.JoinEpoch {
+		c.settleUnconfirmed(r.Group, r.MemberID)
+	}
 	session, interval := c.timeouts(r.Group, groupconfig.ShareTimeouts)
 	// groupconfig.Of returns the configs that are set on the group. The method In reads the
 	// assignment interval from them, or returns its default.

@@ -28,6 +28,9 @@ var streamsType = groupType{
 // StreamsHeartbeat implements [coordinator.StreamsGroups].
 func (c *Host) StreamsHeartbeat(ctx context.Context, r coordinator.StreamsHeartbeatRequest) (result coordinator.StreamsHeartbeatResult) {
 	defer c.reportIfUnknown(r.Group, r.MemberID, &result.Code)
+	if r.Epoch != coordinator.JoinEpoch {
+		c.settleUnconfirmed(r.Group, r.MemberID)
+	}
 	// configs holds the configs set on the group. The method In reads one of them, or its default.
 	configs := groupconfig.Of(c.settings, r.Group)
 	session, interval := c.timeouts(r.Group, groupconfig.StreamsTimeouts)

@@ -13,7 +13,9 @@ func (c *Host) OnUnknownMember(notify func(group string)) { c.onUnknownMember = 
 // points to the error code in that call's result.
 func (c *Host) reportIfUnknown(group, member string, code *coordinator.Code) {
 	unknown := *code == coordinator.UnknownMemberID || *code == coordinator.GroupIDNotFound
-	if unknown && member != "" && c.onUnknownMember != nil {
+	// A client that chooses its member ID keeps it for life, so an outdated group knows the ID, but not the epoch.
+	outdated := *code == coordinator.FencedMemberEpoch && c.restoredUnconfirmed.Load()
+	if (unknown || outdated) && member != "" && c.onUnknownMember != nil {
 		c.onUnknownMember(group)
 	}
 }

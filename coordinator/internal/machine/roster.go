@@ -7,6 +7,7 @@ import (
 
 	"github.com/iggykafka/gateway/coordinator"
 	"github.com/iggykafka/gateway/coordinator/internal/codec"
+	"github.com/iggykafka/gateway/core/lists"
 )
 
 // Entry is a pointer to the member type of a protocol, which embeds an [Identity] (the member's IDs
@@ -44,6 +45,24 @@ func (r *Roster[M]) Find(id string) (m M) {
 		return r.Members[i]
 	}
 	return m
+}
+
+// HasMember implements [Machine].
+func (r *Roster[M]) HasMember(id string) bool {
+	_, found := r.position(id)
+	return found
+}
+
+// MemberIDs implements [Machine].
+func (r *Roster[M]) MemberIDs() []string {
+	return lists.Map(r.Members, func(m M) string { return m.AsIdentity().ID })
+}
+
+// EndSession implements [Machine].
+func (r *Roster[M]) EndSession(now time.Time, memberID string) {
+	if r.HasMember(memberID) {
+		r.RenewSession(r.Find(memberID).AsMember(), now)
+	}
 }
 
 // AddMember adds a member. Its ID and instance ID must not change until RemoveMember.

@@ -50,6 +50,8 @@ func TestGroupsAreLoadedOnceTheFirstWriteHasEnded(t *testing.T) {
 
 func TestGroupsSurviveARestartAlthoughTheFirstWriteFailed(t *testing.T) {
 	s := newStore(t)
+	s.load()
+	require.NoError(t, recordUnsavedRun(t.Context(), s))
 	l := Ledger(&stalling{Backend: s.Backend, errs: []error{backend.ErrStorage}})
 	require.NoError(t, l.EachGroup(t.Context(), func(string, []byte) error { return nil }))
 	require.NoError(t, l.SaveGroup(t.Context(), "g", []byte("\x01members")))

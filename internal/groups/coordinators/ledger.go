@@ -17,7 +17,7 @@ import (
 // coordinator could load groups that are outdated by the time of its own promotion, or expire the offsets of a group
 // whose members it does not know.
 func Ledger(b backend.Backend) coordinator.Ledger {
-	r, store := scaleout.RolesOf(b), &groupStore{backend: b, handover: handoverEntry{entries: b}}
+	r, store := scaleout.RolesOf(b), &groupStore{backend: b, history: historyEntries{entries: b}}
 	if r == nil {
 		return store
 	}
@@ -26,9 +26,9 @@ func Ledger(b backend.Backend) coordinator.Ledger {
 
 // groupStore is the backend as a coordinator.Ledger that is safe after a change of coordinator; see handover.go.
 type groupStore struct {
-	backend  backend.Backend
-	handover handoverEntry
-	loaded   atomic.Bool // EachGroup has succeeded
+	backend backend.Backend
+	history historyEntries
+	loaded  atomic.Bool // EachGroup has succeeded
 }
 
 // ledger is a groupStore that refuses the calls of a coordinator until the promotion.

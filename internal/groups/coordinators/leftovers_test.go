@@ -183,7 +183,7 @@ func TestAScanDropsNoSavedState(t *testing.T) {
 	store := embeddedtest.Open(t)
 	addLeftovers(t, store, 2, stateOfALeftGroup(t), func(int) time.Time { return time.Now() })
 	_, scan := loadGroups(t, store, 1<<20)
-	require.NoError(t, deleteHandover(t.Context(), store)) // as if the time of the switch could not be stored
+	require.NoError(t, recordUnsavedRun(t.Context(), store)) // as if the time of the switch could not be stored
 	scan()
 	saved := 0
 	require.NoError(t, store.EachGroup(t.Context(), func(_ string, state []byte) error {

@@ -10,52 +10,65 @@ import (
 	"github.com/iggykafka/gateway/internal/storage/format"
 )
 
-// This file saves groups, and loads them unless they may be outdated. Suppose that an operator tries the durable
-// coordinator, goes back to memory, and later switches to durable again. While memory runs, the saved groups stay as
-// they are, but their members get new IDs. If those groups were loaded, a running static member would be fenced by its
+// This file loads and saves groups. While the memory coordinator runs, the groups that the durable one has saved stay
+// as they are, but their members get new IDs. Such groups are outdated: a running static member would be fenced by its
 // own former ID, and the other members would wait for the sessions of their former IDs to end.
 //
-// So saved groups are loaded only if the previous run is known to have saved its groups (see handover.go). Otherwise
-// they are deleted, and their members join again.
+// What happens to the saved groups at a start therefore depends on the previous run (see handover.go):
+//
+//   - savedItsGroups: they are loaded.
+//   - savedNoGroups: they are deleted, and their members join again.
+//   - unknownRun: they are loaded, but the coordinator removes their members if a request shows that they are outdated
+//     (unconfirmed.go in coordinator/internal/host).
 
 // concurrentDeletions is the number of deletions that share a sync of the store.
 const concurrentDeletions = 256
 
-// EachGroup implements coordinator.Ledger. Its first call that succeeds is the coordinator's load. Later calls are scans
-// by the running coordinator, whose groups are never outdated.
+// EachGroup implements coordinator.Ledger. Its first call that succeeds is the coordinator's load. Later calls are the
+// running coordinator's periodic checks for expired offsets.
 func (s *groupStore) EachGroup(ctx context.Context, each func(group string, state []byte) error) error {
-	if s.loaded.Load() {
-		return s.scan(ctx, each)
+	if !s.loaded.Load() {
+		return s.load(ctx, each)
 	}
-	return s.load(ctx, each)
+	_ = s.history.recordHandover(ctx) // in case load has not; the next check tries again
+	return s.scan(ctx, each)
 }
 
-// load creates the handover's entry last. If the gateway crashes before that, the next run finds no entry either, and
-// deletes the rest of the outdated groups.
+// load records the handover last, because the next run trusts all saved groups once it is recorded.
 func (s *groupStore) load(ctx context.Context, each func(group string, state []byte) error) error {
-	handover, err := s.handover.read(ctx)
+	history, err := s.history.read(ctx)
 	if err != nil {
 		return err
 	}
-	if handover.ThisRun {
+	if history.previous == savedNoGroups {
 		if err := s.deleteSavedGroups(ctx); err != nil {
 			return err
 		}
 	}
-	if err := s.scan(ctx, each); err != nil {
+	hasSavedGroups := false
+	err = s.scan(ctx, func(group string, state []byte) error {
+		hasSavedGroups = hasSavedGroups || state != nil
+		return each(group, state)
+	})
+	if err != nil {
 		return err
 	}
 	s.loaded.Store(true)
-	// A failure of this write does not fail the load, because SaveGroup and ExpireOffsets try it again.
-	_ = awaitWrite(ctx, func() error { return s.handover.create(ctx, handover) })
+	if history.previous == unknownRun && hasSavedGroups {
+		// The groups may be outdated, and a prompt restart must doubt them too. So the handover is recorded at the
+		// first check for expired offsets. By then, the running consumers have sent requests.
+		return nil
+	}
+	// Groups also load from a store that cannot write, so a failure is left to the later attempts.
+	_ = awaitWrite(ctx, func() error { return s.history.recordHandover(ctx) })
 	return nil
 }
 
-// SaveGroup implements coordinator.Ledger. If load could not create the handover's entry, SaveGroup tries again,
-// because the next run would otherwise delete what this one saves.
+// SaveGroup implements coordinator.Ledger. If the entries still say savedNoGroups because load could not record the
+// handover, SaveGroup tries again. The next run would otherwise delete what this one saves.
 func (s *groupStore) SaveGroup(ctx context.Context, group string, state []byte) error {
-	if handover, loaded := s.Handover(); loaded {
-		_ = s.handover.create(ctx, handover) // the next call tries again
+	if s.loaded.Load() && s.history.found.Load().previous == savedNoGroups {
+		_ = s.history.recordHandover(ctx) // the next call tries again
 	}
 	return s.backend.SaveGroup(ctx, group, state)
 }

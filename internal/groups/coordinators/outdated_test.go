@@ -49,8 +49,8 @@ func TestGroupsThatTheMemoryCoordinatorHasOutdatedAreDropped(t *testing.T) {
 	})
 }
 
-// Release 1.0.0-rc.9 stores the entry "saved" too, and earlier ones do not.
-func TestOnlyTheTimeOfTheSwitchDecidesWhetherGroupsLoad(t *testing.T) {
+// Releases before 1.0.0-rc.9 wrote "start" late or never, and did not write "saved".
+func TestGroupsAreDroppedOnlyIfTheEntriesProveThemOutdated(t *testing.T) {
 	for _, c := range []struct {
 		entries map[string][]byte
 		want    string
@@ -58,8 +58,8 @@ func TestOnlyTheTimeOfTheSwitchDecidesWhetherGroupsLoad(t *testing.T) {
 		{map[string][]byte{"start": []byte("1"), "saved": []byte("true")}, "\x01members"},
 		{map[string][]byte{"start": []byte("1")}, "\x01members"},
 		{map[string][]byte{"saved": []byte("true")}, ""},
-		{map[string][]byte{"start": []byte("damaged")}, ""},
-		{nil, ""},
+		{map[string][]byte{"start": []byte("damaged"), "saved": []byte("true")}, "\x01members"},
+		{nil, "\x01members"},
 	} {
 		s := newStore(t)
 		s.save(map[string]string{"g": "\x01members"})
@@ -70,6 +70,8 @@ func TestOnlyTheTimeOfTheSwitchDecidesWhetherGroupsLoad(t *testing.T) {
 
 func TestNoGroupIsDroppedIfOneHasANewerFormat(t *testing.T) {
 	s := newStore(t)
+	s.load()
+	require.NoError(t, recordUnsavedRun(t.Context(), s))
 	saved := map[string]string{"g": "\x01members", "newer": "\x7fmembers"}
 	s.save(saved)
 	require.Equal(t, saved, s.load())
@@ -95,11 +97,28 @@ func TestStaticMemberIsNotFencedByAnEarlierTrialOfDurable(t *testing.T) {
 
 		heartbeat := join(memory.New(cfg))
 
+		brief := durable.New(cfg, Ledger(s.Backend), nil) // it stops before the member has sent a request
+		require.NoError(t, brief.Start(t.Context()))
+		require.NoError(t, brief.Stop(t.Context()))
+
 		c := durable.New(cfg, Ledger(s.Backend), nil)
 		require.NoError(t, c.Start(t.Context()))
 		defer func() { require.NoError(t, c.Stop(t.Context())) }()
 		require.Equal(t, coordinator.UnknownMemberID, c.Heartbeat(t.Context(), heartbeat))
 		join(c)
+	})
+}
+
+func TestGroupsOfAnUnknownRunAreTrustedAfterTheFirstCheck(t *testing.T) {
+	state := stateOfALeftGroup(t)
+	synctest.Test(t, func(t *testing.T) {
+		s := newStore(t)
+		s.save(map[string]string{"g": string(state)})
+		trusted := func() bool { return Ledger(s.Backend).(*groupStore).PreviousRunSavedGroups(t.Context()) }
+		s.keeps(durable.Module, 50*time.Second)
+		require.False(t, trusted())
+		s.keeps(durable.Module, 70*time.Second)
+		require.True(t, trusted())
 	})
 }
 

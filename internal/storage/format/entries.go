@@ -22,9 +22,13 @@ const (
 // value is random bytes, so it cannot have a marker.
 const SCRAMSecret = "fakes"
 
-// GroupsSavedSince names the entry of KindOffsetsRetention. Its value is the time, in ms since the epoch, since which
+// GroupsSavedSince names an entry of KindOffsetsRetention. Its value is the time, in ms since the epoch, since which
 // every run of the gateway has saved its groups.
 const GroupsSavedSince = "start"
+
+// GroupsOnceSaved names the other entry of KindOffsetsRetention. It says that the store has had GroupsSavedSince. If
+// that entry is gone, a run that saved no groups has deleted it.
+const GroupsOnceSaved = "saved"
 
 // RestoreID names the entry of KindRestore. Its value is a random text, which every restore that
 // fences clients replaces.

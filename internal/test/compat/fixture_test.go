@@ -96,7 +96,7 @@ func inspect(t *testing.T, p program, fixture string, storage []string) (observe
 
 // requireUnchanged fails unless the current gateway returns what the recorded release did.
 func requireUnchanged(t *testing.T, fixture string, storage []string) {
-	observed, export := inspect(t, current().loadingSavedGroups(), fixture, storage)
+	observed, export := inspect(t, current(), fixture, storage)
 	require.Equal(t, readFile(t, fixture, expectedFile), observed)
 	require.Equal(t, readFile(t, fixture, exportFile), export)
 }

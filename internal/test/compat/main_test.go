@@ -18,7 +18,7 @@ const roleVariable = "KAFKA_GATEWAY_TEST_ROLE"
 
 func TestMain(m *testing.M) {
 	if os.Getenv(roleVariable) == "gateway" {
-		app.Main(gateway.Plugins(), assumeSavedGroups())
+		app.Main(gateway.Plugins())
 	}
 	iggytest.SetDefaultVersion(iggytest.V08) // the only server of the first release
 	iggytest.Main(m)

@@ -79,7 +79,7 @@ func TestScaleOutFixtures(t *testing.T) {
 	t.Parallel()
 	eachRecording(t, "iggy-*-scale-out", func(t *testing.T, fixture string) {
 		onBothServers(t, fixture, func(t *testing.T, server iggytest.Server) {
-			require.Equal(t, withoutMarkers(readFile(t, fixture, expectedFile)), observeAsController(t, current().loadingSavedGroups(), fixture, server))
+			require.Equal(t, withoutMarkers(readFile(t, fixture, expectedFile)), observeAsController(t, current(), fixture, server))
 		})
 	})
 }

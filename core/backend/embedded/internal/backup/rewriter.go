@@ -38,7 +38,7 @@ func (r *Rewriter) add(to *kv.Batch, key, value []byte) {
 	case schema.KeyEntry:
 		kind, name, _ := schema.SplitEntry(key)
 		if kind == format.KindOffsetsRetention && name == format.GroupsSavedSince {
-			// The retention of offsets counts from this time. Without the entry, the next start would delete the saved groups.
+			// The retention of offsets counts from this time. Without the entry, the next start would not trust the saved groups.
 			value = strconv.AppendInt(nil, r.now.UnixMilli(), 10)
 		}
 		if kind == format.KindTransaction && r.fence != nil {
