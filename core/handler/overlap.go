@@ -47,7 +47,8 @@ type overlapping struct {
 // request for another API, or for one that does not overlap, begins only after all earlier
 // responses have been sent.
 type Overlap interface {
-	// Yield allows the next request to begin. It does not block. Call it at most once,
+	// Yield allows the next request to begin, though the server may still hold that back, as it does
+	// if the client seems to wait for each response. Yield does not block. Call it at most once,
 	// before Handle returns, and do not use Call.Login afterwards. Yield retains claims,
 	// which later requests can test with Claimed. The handler defines their meaning.
 	Yield(claims []uint64)

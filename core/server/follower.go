@@ -6,8 +6,12 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// A connection can be read while a request is in flight. This detects a disconnect,
-// which cancels a waiting call, and prefetches the next request.
+// While a request is in flight, a second goroutine, the follower, can read the next one. That detects a disconnect,
+// which cancels a waiting call, and it prefetches the next request.
+//
+// The connection's watch (watch.go) decides when a request is overdue and gets a follower. The follower marks its own
+// request, a turn, as early until the old leader has sent its result on conn.ended. That channel has room for the one
+// result. Whoever needs the result before follow does, receives it and sends it again.
 
 const (
 	// lookAhead is how long a request may be in flight before a follower starts
@@ -19,8 +23,8 @@ const (
 )
 
 // earlyMemory is the part of the memory budget, in bytes, for requests that are read while
-// earlier ones are in flight. The rest must fit the largest request and the largest response,
-// which is charged twice, because a larger reservation always fails.
+// earlier ones are in flight. It is at most an eighth. A reservation that exceeds the rest always
+// fails, so the rest must fit the largest frame and the most memory that handling it can take.
 func earlyMemory(cfg Config) int64 {
 	frame := int64(cfg.MaxFrameSize)
 	return max(0, min(cfg.MemoryBudget/8, cfg.MemoryBudget-frame-max(frame, cfg.RequestMemory)))
@@ -39,7 +43,7 @@ func (c *conn) followIfOverdue() {
 // CPU decrypts the next one while this one is stored. Plaintext connections gain
 // nothing from this.
 func (c *conn) followIfLarge(t *turn) {
-	// A frame of this size is never in the reader's buffer.
+	// A frame above freeMemory is never in the reader's buffer, so the reader needs no Detach.
 	if len(t.frame.Payload) > freeMemory && c.listener.transport != nil && c.known.Load() && c.watch.markOverdue() {
 		go c.follow(lookAhead)
 	}

@@ -16,7 +16,7 @@ import (
 	"github.com/iggykafka/gateway/internal/protocol/wire"
 )
 
-func TestCommitsOverlapUnlessTheClientSeemsToWaitForEach(t *testing.T) {
+func TestRequestsOverlapUnlessTheClientSeemsToWaitForEach(t *testing.T) {
 	t.Parallel()
 	const sync = time.Second
 	// burst has the number of commits in each write, and the number of syncs that they take in sequence.
@@ -24,15 +24,22 @@ func TestCommitsOverlapUnlessTheClientSeemsToWaitForEach(t *testing.T) {
 		writes []int
 		syncs  int
 	}
+	afterLoneOnes := func(later ...burst) []burst {
+		return append(slices.Repeat([]burst{{[]int{1}, 1}}, firstYields+furtherYields), later...)
+	}
 	for name, test := range map[string]struct {
 		secured bool
 		group   string
 		bursts  []burst
 	}{
-		"later ones join two":             {false, "g", []burst{{[]int{2, 1, 1}, 1}}},
-		"only the first burst waits more": {false, "g", []burst{{[]int{1, 3}, 2}, {[]int{1, 3}, 1}}},
-		"a transport may hold another":    {true, "g", []burst{{[]int{1, 1}, 1}}},
-		"another may follow a large one":  {false, strings.Repeat("g", wire.ReadAhead), []burst{{[]int{1, 1}, 1}}},
+		"a first burst shares a sync":                {false, "g", []burst{{[]int{1, 3}, 1}, {[]int{1, 3}, 1}}},
+		"so it does with a transport":                {true, "g", []burst{{[]int{1, 1}, 1}}},
+		"so it does with large requests":             {false, strings.Repeat("g", wire.ReadAhead), []burst{{[]int{1, 1}, 1}}},
+		"one burst after lone ones waits":            {false, "g", afterLoneOnes(burst{[]int{1, 3}, 2}, burst{[]int{1, 3}, 1})},
+		"one waits with a transport too":             {true, "g", afterLoneOnes(burst{[]int{1, 3}, 2}, burst{[]int{1, 3}, 1})},
+		"requests that arrive together do not wait":  {false, "g", afterLoneOnes(burst{[]int{2, 1, 1}, 1})},
+		"a client may stop pipelining":               {false, "g", append([]burst{{[]int{2}, 1}}, afterLoneOnes(burst{[]int{1, 3}, 2})...)},
+		"a client that keeps pipelining never waits": {false, "g", slices.Repeat([]burst{{[]int{1, 1}, 1}}, furtherYields)},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
