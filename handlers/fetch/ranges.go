@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/iggykafka/gateway/internal/filerange"
+	"github.com/iggykafka/gateway/internal/filerange/rangelog"
 )
 
 // This file lets Fetch send records without copying them. The store returns a range of one of its
@@ -11,25 +12,30 @@ import (
 // its place; see package filerange.
 
 // tryFileRange tries to satisfy the read r with a range. If it leaves r unchanged, the caller
-// copies the records instead. That happens if the store has no range ready. It also happens if a
-// read_committed request has to inspect the batches, because the partition has aborted transactions
-// or the range reaches the last stable offset.
+// copies the records instead. That happens if the store has no range ready, or if a read_committed
+// request may not get all of its batches.
 func (fs *fetchState) tryFileRange(ctx context.Context, r *partitionRead) {
 	e := r.entry
 	// The request's memory account may also be a Sink, which holds ranges until the response is
 	// sent. Its Attach method takes over a range and returns the placeholder.
 	sink, ok := fs.call.Memory.(filerange.Sink)
-	mustInspect := fs.readCommitted && len(e.stable.Aborted) > 0
-	if fs.ranges == nil || !ok || !sink.AcceptsRanges() || mustInspect {
+	if fs.ranges == nil || !ok || !sink.AcceptsRanges() {
 		return
 	}
-	batches, ok := fs.ranges(ctx, e.partition, r.request.Offset, r.request.MaxBytes)
+	mayHaveAborts := fs.readCommitted && len(e.stable.Aborted) > 0
+	batches, ok := fs.ranges(ctx, rangelog.Request{
+		Partition: e.partition, Offset: r.request.Offset, MaxBytes: r.request.MaxBytes, Outline: mayHaveAborts,
+	})
 	if !ok {
 		return
 	}
-	if fs.readCommitted && batches.LastOffset >= e.stable.LastStable {
-		batches.Close()
-		return
+	if fs.readCommitted {
+		decided, aborted := e.stable.Committed(batches.Outline)
+		if batches.LastOffset >= e.stable.LastStable || len(decided) < len(batches.Outline) {
+			batches.Close()
+			return
+		}
+		r.rangeAborted = aborted
 	}
 	r.records, r.bounds, r.rangeSize = sink.Attach(batches.Range, batches.Records), batches.Bounds, batches.Size()
 }

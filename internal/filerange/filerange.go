@@ -48,6 +48,9 @@ func (r *Range) Close() {
 // Size returns the length in bytes.
 func (r *Range) Size() int { return r.size }
 
+// Truncate shortens the range of a file to size bytes, before it is sent.
+func (r *Range) Truncate(size int) { r.size = min(r.size, size) }
+
 // Sink takes the ranges of one response. The handler.Memory of a call implements it.
 type Sink interface {
 	// AcceptsRanges reports whether Attach may be called.

@@ -55,7 +55,7 @@ func (s rangeStore) add(index int32, batch recordtest.Batch) {
 }
 
 func (s rangeStore) readRange(offset int64, maxBytes int) (rangelog.Batches, bool) {
-	return fastpath.Of(s.Store).Ranges(s.t.Context(), s.p, offset, maxBytes)
+	return fastpath.Of(s.Store).Ranges(s.t.Context(), rangelog.Request{Partition: s.p, Offset: offset, MaxBytes: maxBytes})
 }
 
 func (s rangeStore) copied(offset int64, maxBytes int) []byte {
@@ -135,7 +135,12 @@ func TestRangesAreDeclined(t *testing.T) {
 	}
 
 	require.NoError(t, s.Reopen())
-	declined(s, 0, "Read verifies the CRCs of batches from before the start")
+	b, ok := s.readRange(0, 1<<20)
+	require.True(t, ok, "intact batches from before the start")
+	b.Close()
+	_, err = file.WriteAt([]byte{0xff}, int64(5*s.batchSize+1000))
+	require.NoError(t, err)
+	declined(s, 0, "a damaged value from before the start")
 }
 
 func TestRangeOutlivesItsFile(t *testing.T) {

@@ -76,8 +76,8 @@ func (s *store) Concurrency(backend.Logs) backend.Concurrency {
 }
 
 func (s *store) FastPaths(backend.Logs) fastpath.Paths {
-	return fastpath.Paths{Ranges: func(ctx context.Context, _ backend.Partition, offset int64, _ int) (rangelog.Batches, bool) {
-		return rangelog.Batches{}, s.call(ctx, offset, false) == nil
+	return fastpath.Paths{Ranges: func(ctx context.Context, req rangelog.Request) (rangelog.Batches, bool) {
+		return rangelog.Batches{}, s.call(ctx, req.Offset, false) == nil
 	}}
 }
 
@@ -143,7 +143,7 @@ func TestCallsThatProveNothing(t *testing.T) {
 		s.expect()
 	})
 	for name, succeed := range map[string]func(scene){
-		"a range": func(s scene) { fastpath.Of(s.watched).Ranges(s.t.Context(), partition, 5, 1) },
+		"a range": func(s scene) { fastpath.Of(s.watched).Ranges(s.t.Context(), rangelog.Request{Partition: partition, Offset: 5, MaxBytes: 1}) },
 		"records": func(s scene) {
 			_, _, _ = s.Read(s.t.Context(), backend.Read{Partition: partition, Offset: 5, MaxBytes: 1})
 		},
@@ -154,7 +154,7 @@ func TestCallsThatProveNothing(t *testing.T) {
 			s.inject(failing(errStrange))
 			s.read(5)
 			time.Sleep(time.Minute)
-			_, ok := fastpath.Of(s.watched).Ranges(s.t.Context(), partition, 5, 1)
+			_, ok := fastpath.Of(s.watched).Ranges(s.t.Context(), rangelog.Request{Partition: partition, Offset: 5, MaxBytes: 1})
 			require.False(s.t, ok)
 			s.heal()
 			s.read(5)

@@ -16,7 +16,7 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 var all = Paths{
 	Concurrency: backend.Concurrency{Appends: true, Reads: 2, SharedSyncs: true, Commits: true},
-	Ranges: func(context.Context, backend.Partition, int64, int) (rangelog.Batches, bool) {
+	Ranges: func(context.Context, rangelog.Request) (rangelog.Batches, bool) {
 		return rangelog.Batches{}, false
 	},
 	AttachedEntries: true,

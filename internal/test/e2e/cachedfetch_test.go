@@ -14,6 +14,7 @@ import (
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/backend/iggy/iggytest"
 	"github.com/iggykafka/gateway/core/record/recordtest"
+	"github.com/iggykafka/gateway/internal/filerange/rangelog"
 	"github.com/iggykafka/gateway/internal/storage/fastpath"
 	"github.com/iggykafka/gateway/internal/test/rawclient"
 )
@@ -37,7 +38,7 @@ func TestFetchFromTheCacheOfIggy(t *testing.T) {
 		require.NoError(t, err)
 		require.Eventually(t, func() bool {
 			_, err := store.Bounds(t.Context(), at) // nothing is lent while they are outdated
-			lent, ok := fastpath.Of(store).Ranges(t.Context(), at, 0, 1<<20)
+			lent, ok := fastpath.Of(store).Ranges(t.Context(), rangelog.Request{Partition: at, MaxBytes: 1 << 20})
 			if ok {
 				lent.Close()
 			}

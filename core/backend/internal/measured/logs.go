@@ -89,9 +89,9 @@ func (b *Backend) measureRanges(read rangelog.Reader) rangelog.Reader {
 	if read == nil {
 		return nil
 	}
-	return func(ctx context.Context, p backend.Partition, offset int64, maxBytes int) (rangelog.Batches, bool) {
+	return func(ctx context.Context, req rangelog.Request) (rangelog.Batches, bool) {
 		ctx, c := b.begin(ctx, b.ops.read)
-		batches, ok := read(ctx, p, offset, maxBytes)
+		batches, ok := read(ctx, req)
 		if !ok {
 			return batches, false // an unfinished span is never exported
 		}

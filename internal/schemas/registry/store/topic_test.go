@@ -182,7 +182,7 @@ type withFastPaths struct {
 func TestGuardKeepsFastPaths(t *testing.T) {
 	inner := new(withFastPaths)
 	inner.Offer = fastpath.NewOffer(inner, fastpath.Paths{
-		Ranges: func(context.Context, backend.Partition, int64, int) (rangelog.Batches, bool) {
+		Ranges: func(context.Context, rangelog.Request) (rangelog.Batches, bool) {
 			return rangelog.Batches{}, false
 		},
 		AttachedEntries: true,

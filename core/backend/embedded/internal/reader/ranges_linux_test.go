@@ -1,6 +1,7 @@
 package reader
 
 import (
+	"slices"
 	"testing"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
@@ -10,6 +11,8 @@ import (
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/backend/embedded/internal/segment"
 	"github.com/iggykafka/gateway/core/record"
+	"github.com/iggykafka/gateway/core/record/recordtest"
+	"github.com/iggykafka/gateway/internal/filerange/rangelog"
 )
 
 // half is the size of a batch of which two make the smallest range.
@@ -28,7 +31,7 @@ func newRanges(t *testing.T, sizes ...int) (f *fixture, batches []record.Batch) 
 
 // rangeSize returns the size of a range, or 0 if there is none.
 func (f *fixture) rangeSize(offset int64, maxBytes int) int {
-	b, ok := f.Range(offset, maxBytes)
+	b, ok := f.Range(rangelog.Request{Offset: offset, MaxBytes: maxBytes})
 	if !ok {
 		return 0
 	}
@@ -38,7 +41,7 @@ func (f *fixture) rangeSize(offset int64, maxBytes int) int {
 
 func TestRangeHasWholeBatches(t *testing.T) {
 	f, _ := newRanges(t, half, half, half, half)
-	b, ok := f.Range(11, 3*half-1)
+	b, ok := f.Range(rangelog.Request{Offset: 11, MaxBytes: 3*half - 1})
 	require.True(t, ok)
 	defer b.Range.Close()
 	require.Equal(t, MinRange, b.Range.Size())
@@ -52,14 +55,16 @@ func TestRangeHasWholeBatches(t *testing.T) {
 }
 
 func TestRangeIsUsedOnlyWhereItIsCheaperAndSafe(t *testing.T) {
-	f, _ := newRanges(t, minRangeBatch-1, minRangeBatch, MinRange-1, MinRange)
-	require.Zero(t, f.rangeSize(10, 1<<20), "a small batch")
-	require.NotZero(t, f.rangeSize(12, 1<<20))
+	f, _ := newRanges(t, append(slices.Repeat([]int{batchSize}, smallBatches+1), MinRange)...)
+	require.Zero(t, f.rangeSize(10, 1<<20), "small batches")
+	require.NotZero(t, f.rangeSize(12, 1<<20), "only a few")
+	f.recent = false
+	require.NotZero(t, f.rangeSize(10, 1<<20), "old batches are read in blocks, whatever their size")
+
+	f, _ = newRanges(t, minRangeBatch, minRangeBatch, MinRange-1, MinRange)
 	require.Zero(t, f.rangeSize(14, MinRange), "a small read")
 	require.Zero(t, f.rangeSize(18, 1<<20), "the end of the log")
 	require.Zero(t, f.rangeSize(19, 1<<20), "out of range")
-	f.recent = false
-	require.Zero(t, f.rangeSize(12, 1<<20), "CRCs must be checked")
 
 	f, _ = newRanges(t, MinRange)
 	f.Cache = segment.NewCache(f.Dir.FS, 1, segment.NewRanges(f.Dir.Log))
@@ -70,6 +75,55 @@ func TestRangeIsUsedOnlyWhereItIsCheaperAndSafe(t *testing.T) {
 	f.recent = true
 	f.add(1, sized(t, 0, MinRange), segment.EmptyBatch(2, 4, 0))
 	require.Zero(t, f.rangeSize(0, 1<<20), "an empty batch")
+}
+
+func TestRangeOfOldBatchesHasValidCRCs(t *testing.T) {
+	const second = blockSize + half // it crosses the end of a block
+	for _, damaged := range []int{-1, 17, record.HeaderSize, half - 1, half + 17, blockSize - 1, blockSize, half + second - 1} {
+		f, batches := newRanges(t, half, second)
+		f.recent = false
+		content, want := bytesOf(batches...), half+second
+		if damaged >= 0 {
+			content[damaged] ^= 1
+			want = 0
+		}
+		f.write(f.segments[0].Name, content)
+		require.Equal(t, want, f.rangeSize(10, 4<<20), "damage at byte %d", damaged)
+	}
+}
+
+// Compaction has removed the batch's last record. A client that asks for that offset needs a gap marker.
+func TestRangeDoesNotBeginInsideACompactedBatch(t *testing.T) {
+	compacted := sized(t, 0, MinRange).Bytes
+	const lastOffsetDeltaEnd = 26
+	compacted[lastOffsetDeltaEnd]++
+	batch, _, err := record.Parse(recordtest.Seal(compacted))
+	require.NoError(t, err)
+	f := newFixtureOn(t, vfs.Default, t.TempDir())
+	f.add(1, batch)
+	require.Equal(t, MinRange, f.rangeSize(0, 1<<20))
+	require.Zero(t, f.rangeSize(2, 1<<20))
+}
+
+func TestOutlineHasMarkersAndHeaders(t *testing.T) {
+	data := sized(t, 0, MinRange)
+	abort := record.Marker{ProducerID: 7}
+	marker, _, err := record.Parse(abort.AppendBatch(nil, 2, 0))
+	require.NoError(t, err)
+	for _, recent := range []bool{true, false} {
+		f := newFixtureOn(t, vfs.Default, t.TempDir())
+		f.recent = recent
+		f.add(0, data, marker)
+		b, ok := f.Range(rangelog.Request{MaxBytes: 1 << 20, Outline: true})
+		require.True(t, ok)
+		b.Close()
+		first, rest, err := record.Parse(b.Outline)
+		require.NoError(t, err)
+		require.Len(t, first.Bytes, record.HeaderSize)
+		first.Bytes = data.Bytes
+		require.Equal(t, data, first)
+		require.Equal(t, marker.Bytes, rest)
+	}
 }
 
 func TestRangeIsNotUsedAfterDamage(t *testing.T) {

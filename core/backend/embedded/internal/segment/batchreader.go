@@ -80,6 +80,11 @@ func (r *BatchReader) Header(pos int64) (Header, error) {
 	return ParseHeader(head)
 }
 
+// Head returns the first n bytes of the batch at a position, or all of them if it has fewer. h is its header.
+func (r *BatchReader) Head(pos int64, h Header, n int64) ([]byte, error) {
+	return r.bytes(pos, min(h.Size, n))
+}
+
 // hugeBatch is the size above which a batch's CRC is checked piece by piece before the batch is
 // read into memory. A corrupt length field could otherwise cause a huge allocation.
 const hugeBatch = 16 << 20
@@ -89,7 +94,7 @@ const hugeBatch = 16 << 20
 func (r *BatchReader) Batch(pos int64) (record.Batch, error) {
 	h, err := r.Header(pos)
 	if err == nil && h.Size > hugeBatch {
-		err = r.checkCRC(pos, pos+h.Size)
+		err = r.CheckCRC(pos, pos+h.Size)
 	}
 	if err != nil {
 		return record.Batch{}, err
@@ -116,9 +121,9 @@ var (
 // crcAt is the position of the 4-byte CRC in a batch. The CRC covers the rest of the batch.
 const crcAt = 17
 
-// checkCRC checks the CRC of the batch at pos, assuming that the batch ends at position end,
+// CheckCRC checks the CRC of the batch at pos, assuming that the batch ends at position end,
 // whatever its length field says. It returns errCRC for a mismatch.
-func (r *BatchReader) checkCRC(pos, end int64) error {
+func (r *BatchReader) CheckCRC(pos, end int64) error {
 	if end > r.length {
 		return ErrTorn
 	}
@@ -127,12 +132,13 @@ func (r *BatchReader) checkCRC(pos, end int64) error {
 		return err
 	}
 	want, sum := binary.BigEndian.Uint32(stored), uint32(0)
-	for pos += crcAt + 4; pos < end; pos += ReadBufferSize {
-		b, err := r.bytes(pos, min(ReadBufferSize, end-pos))
-		if err != nil {
+	for pos += crcAt + 4; pos < end; {
+		if _, err := r.bytes(pos, 1); err != nil { // refills the buffer once it is used up
 			return err
 		}
-		sum = crc32.Update(sum, castagnoli, b)
+		piece := (*r.buf)[pos-r.bufStart : min(r.buffered, end-r.bufStart)]
+		sum = crc32.Update(sum, castagnoli, piece)
+		pos += int64(len(piece))
 	}
 	if sum != want {
 		return errCRC

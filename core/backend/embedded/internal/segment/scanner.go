@@ -120,7 +120,7 @@ func (s *Scanner) resume() (record.Batch, int64, error) {
 			_, err = s.candidate(pos, true)
 		}
 		if err == nil && torn {
-			err = s.checkCRC(s.pos, pos)
+			err = s.CheckCRC(s.pos, pos)
 		}
 		if err == nil {
 			b, err := s.Batch(pos)
