@@ -23,13 +23,15 @@ func TestMeasurements(t *testing.T) {
 	o := options{
 		rounds: 1, bytes: 256 << 10, rate: 200, duration: 100 * time.Millisecond,
 		idle: 20, sizes: []int{100, 64 << 10}, partition: 2, clients: 2, acks: []string{"0", "1", "all"}, batch: 1 << 20,
-		records: 1000, offered: []int{1}, bystanders: true,
+		records: 1000, offered: []int{1}, bystanders: true, backlog: 256 << 10,
 	}
 	want := map[string][]string{
 		"throughput":   {"produce 100 B acks=0", "consume 100 B acks=all", "produce 64 KiB acks=1"},
 		"latency":      {"end to end p50 at 200/s", "end to end p99.9 at 200/s"},
 		"transactions": {"transactions", "transaction p99"},
 		"overload":     {"offer 1 MB/s to 2 partitions stored", "offer 1 MB/s to 2 partitions p99", "offer 1 MB/s to 2 partitions light producer p99", "offer 1 MB/s to 2 partitions small transaction p99"},
+		"upkeep":       {"franz-go: search by time", "franz-go: delete a group", "franz-go: change a config", "franz-go: delete records", "franz-go: aborted transaction", "franz-go: add partitions"},
+		"backlog":      {"backlog of 16 KiB batches", "backlog of 1 MB batches", "backlog of 200 partitions", "backlog with aborts"},
 		"idle":         {"each idle connection"},
 	}
 	for _, m := range measurements() {

@@ -5,9 +5,12 @@
 # itself, on loopback, with their data in TMPDIR. Kafka takes the ports 19092 to 19094, one gateway 19095, and one Iggy 19096.
 #
 #   defaults    throughput and latency with every server's default settings, so that only the gateways call fsync
-#   stock       the same with the producers of Java and librdkafka, and their default settings
+#   paced       its load of 1 KiB records alone, to be run with the TCP congestion control BBR
+#   backlog     franz-go and Java read four kinds of backlog from the embedded store and Kafka
+#   stock       the producers of Java and librdkafka, with their own and the servers' default settings
 #   unsynced    the embedded store with and without storage.sync
 #   waits       the operations for which a client waits one at a time, and joins, on the local disk and on the volume; requires root
+#   upkeep      searches, deletions and other operations on all partitions of a topic
 #   production  the loads of defaults with TLS and SCRAM, with fsync in Kafka too, and the CPU times
 #   clients     the CPU time for each operation of many clients that each do little; Kafka runs the everyday ones
 #   rarer       the other operations, beside Kafka
@@ -29,11 +32,11 @@
 # BASELINE may name another kafka-gateway program, such as the last release. The parts clients, rarer, growth and validated
 # compare the gateway with it, and the comparisons of formats run it on Iggy in the batch format.
 # GATEWAY and BENCH may name programs that are already built.
-# The parts stock, unsynced, waits and noise require the Python package confluent-kafka.
+# The parts stock, unsynced, waits, upkeep and noise require the Python package confluent-kafka.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
-all=(defaults stock unsynced waits production clients rarer growth noise volume network failover footprint codec partitions backup validated filtered)
+all=(defaults paced backlog stock unsynced waits upkeep production clients rarer growth noise volume network failover footprint codec partitions backup validated filtered)
 parts=("$@")
 [ $# -gt 0 ] || parts=("${all[@]}")
 for part in "${parts[@]}"; do
@@ -136,6 +139,33 @@ defaults() {
 	"${compare[@]}" -only 1k -bytes 512000000
 	"${compare[@]}" -only 100b -bytes 512000000 -records 1600000
 	"${compare[@]}" -only zstd-1m,zstd-16k -bytes 80000000 -rounds "$many_rounds"
+	"${compare[@]}" -only backlog
+}
+
+paced() {
+	start_kafka "$work/kafka-paced"
+	formats embedded -kafka 127.0.0.1:19092 -only latency -warmup 8 -rounds 1 >/dev/null # warms Kafka up
+	formats embedded,batch,record -kafka 127.0.0.1:19092 -only 1k -bytes 512000000
+}
+
+# start_both DIRECTORY starts Kafka and the embedded store, both with their default settings and their data in a directory.
+start_both() {
+	start_kafka "$1/kafka"
+	start gateway 'is ready on' "$gateway" --listen 127.0.0.1:19095 --admin.listen= --log.level warn \
+		--storage.dir "$1/gateway" --groups.initial_rebalance_delay 0s
+}
+
+backlog() {
+	start_both "$work/backlog"
+	"$bench" -only backlog -rounds "$rounds" -program "java -cp $KAFKA_HOME/libs/* bench/Backlog.java" 127.0.0.1:19095 127.0.0.1:19092
+}
+
+upkeep() {
+	start_both "$work/upkeep"
+	for count in 200 1; do
+		"$bench" -only upkeep -rounds 2 -partitions $count -program 'python3 bench/librdkafka-upkeep.py' \
+			-program "java -cp $KAFKA_HOME/libs/* bench/Upkeep.java" 127.0.0.1:19095 127.0.0.1:19092
+	done
 }
 
 stock() {
@@ -160,11 +190,8 @@ unsynced() {
 	"${compare[@]}" -only stock-12 -bytes 250000000 -librdkafka 'python3 bench/librdkafka-perf-test.py'
 }
 
-# waits_in DIRECTORY compares the embedded store with Kafka, both with their default settings and their data in a directory.
 waits_in() {
-	start_kafka "$1/kafka-waits"
-	start gateway 'is ready on' "$gateway" --listen 127.0.0.1:19095 --admin.listen= --log.level warn \
-		--storage.dir "$1/gateway-waits" --groups.initial_rebalance_delay 0s
+	start_both "$1"
 	"$bench" -only waits -rounds 2 -partitions 200 -program 'python3 bench/librdkafka-waits.py' \
 		-program "java -cp $KAFKA_HOME/libs/* bench/Waits.java" 127.0.0.1:19095 127.0.0.1:19092
 	"$bench" -only joins -rounds 2 -warmup 2 -partitions 200 127.0.0.1:19095 127.0.0.1:19092
@@ -172,7 +199,7 @@ waits_in() {
 }
 
 waits() {
-	waits_in "$work"
+	waits_in "$work/waits"
 	mkdir "$work/waits-volume"
 	start disk 'is mounted' "$bench" disk "$work/waits-volume"
 	waits_in "$work/waits-volume"
@@ -198,6 +225,7 @@ production() {
 	formats embedded,batch,record "${secure[@]}" -only latency,transactions -warmup 8
 	formats embedded,batch,record "${secure[@]}" -only 1k -bytes 320000000
 	formats embedded,batch,record "${secure[@]}" -only zstd-16k -bytes 40000000 -rounds "$many_rounds"
+	formats embedded,batch,record "${secure[@]}" -only backlog
 	operations "${secure[@]}" -only connect
 }
 

@@ -37,6 +37,7 @@ var formatRows = []comparisonRow{
 	{name: "zstd-16k", run: zstdBatches("zstd 16 KiB", networkBatch)},
 	{name: "100b", run: uncompressed(smallRecord)},
 	{name: "1k", run: uncompressed(kibRecord)},
+	{name: "backlog", run: withOptions(readUsualBacklog)},
 	{name: "latency", run: withOptions(latency)},
 	{name: "transactions", run: withOptions(transactions)},
 	{name: "stock-1", run: stockProducers(1), stock: true},
@@ -73,12 +74,13 @@ func runFormats(ctx context.Context, args []string, out io.Writer) error {
 	}
 	flags := flag.NewFlagSet("bench "+formatsCommand, flag.ContinueOnError)
 	server, kafka := d.addServerFlags(flags)
-	flags.Func("only", "comma-separated rows: zstd-1m, zstd-16k, 100b, 1k, latency, transactions, stock-1, stock-12 (default all)", oneOrMore(&d.only, names))
+	flags.Func("only", "comma-separated rows: zstd-1m, zstd-16k, 100b, 1k, backlog, latency, transactions, stock-1, stock-12 (default all)", oneOrMore(&d.only, names))
 	flags.IntVar(&d.rounds, "rounds", 3, roundsHelp)
 	flags.IntVar(&d.warmup, "warmup", 3, "number of unreported rounds on Kafka")
 	flags.Int64Var(&d.bytes, "bytes", 128<<20, "bytes of record values to write for each row")
 	flags.Int64Var(&d.records, "records", d.records, "maximum number of records to write for each row")
 	flags.Int64Var(&d.evict, "evict", 96<<20, "bytes to write to another topic before consuming zstd")
+	d.addBacklogFlags(flags)
 	flags.IntVar(&d.rate, "rate", d.rate, "records per second, for latency")
 	flags.DurationVar(&d.duration, "duration", 2*time.Second, "duration of latency and transactions")
 	flags.StringVar(&d.java, "java", "", "command of Kafka's producer benchmark, such as kafka-producer-perf-test.sh, for stock-1 and stock-12")
@@ -162,6 +164,9 @@ func (d formatsRun) withServers(ctx context.Context, use func([]*target) error) 
 	}
 	if len(targets) == 0 {
 		return errors.New("these servers require -baseline")
+	}
+	for _, t := range targets {
+		defer t.dropBacklogs(ctx)
 	}
 	return use(targets)
 }
@@ -301,7 +306,7 @@ func (d comparison) printFormats(out io.Writer, rep *report) {
 	if d.iggy != nil {
 		fmt.Fprintf(out, "%s, ", d.iggy.shown)
 	}
-	fmt.Fprintf(out, "%s\n\n", rep.heading())
+	fmt.Fprintf(out, "%s%s\n\n", rep.heading(), congestionControl())
 	tab := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
 	defer tab.Flush()
 	absent := func(name string) bool {

@@ -14,7 +14,9 @@ import (
 const fetchMaxWait = 500 * time.Millisecond
 
 // franzClient encodes and decodes every record, as an application's client does.
-type franzClient struct{}
+type franzClient struct {
+	consumes []kgo.Opt // further options of its consumers
+}
 
 func (franzClient) producer(_ context.Context, t *target, w workload, shares []share) (worker, error) {
 	acks := map[int16]kgo.Acks{0: kgo.NoAck(), 1: kgo.LeaderAck(), acksAll: kgo.AllISRAcks()}[w.acks]
@@ -62,8 +64,8 @@ func (f *firstError) get() error {
 	return nil
 }
 
-func (franzClient) consumer(_ context.Context, t *target, w workload, shares []share) (worker, error) {
-	cl, err := t.client(kgo.FetchMaxWait(fetchMaxWait))
+func (c franzClient) consumer(_ context.Context, t *target, w workload, shares []share) (worker, error) {
+	cl, err := t.client(append(c.consumes, kgo.FetchMaxWait(fetchMaxWait))...)
 	if err != nil {
 		return worker{}, err
 	}

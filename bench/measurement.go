@@ -29,6 +29,8 @@ func measurements() []measurement {
 		{name: "latency", run: latency},
 		{name: "transactions", run: transactions, optIn: true},
 		{name: "waits", run: waits, optIn: true},
+		{name: "upkeep", run: upkeep, optIn: true},
+		{name: "backlog", run: readBacklogs, optIn: true},
 		{name: "joins", run: joins, optIn: true},
 		{name: "stock", run: stock, optIn: true},
 		{name: "overload", run: overload, optIn: true},

@@ -110,11 +110,21 @@ func (r *report) heading() string {
 	return fmt.Sprintf("medians of %d round(s)", r.rounds)
 }
 
+// congestionControl returns the end of a heading, which names Linux's default for new TCP connections. It is empty on
+// other systems. An algorithm that paces, such as BBR, makes sending on loopback much more expensive.
+func congestionControl() string {
+	name, err := os.ReadFile("/proc/sys/net/ipv4/tcp_congestion_control")
+	if err != nil {
+		return ""
+	}
+	return ", TCP congestion control " + strings.TrimSpace(string(name))
+}
+
 func (r *report) print(w io.Writer) {
 	for _, t := range r.targets {
 		fmt.Fprintf(w, "%s = %s\n", t.name, t.shown)
 	}
-	fmt.Fprintf(w, "%s\n\n", r.heading())
+	fmt.Fprintf(w, "%s%s\n\n", r.heading(), congestionControl())
 	tab := tabwriter.NewWriter(w, 0, 0, 2, ' ', tabwriter.AlignRight)
 	fmt.Fprint(tab, "figure\tunit\t")
 	for _, t := range r.targets {

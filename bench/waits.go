@@ -4,8 +4,6 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"strconv"
-	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -17,42 +15,6 @@ import (
 // waitRepeats is how often a client repeats each operation but the first write.
 const waitRepeats = 200
 
-// samples has the times of one client's operations in milliseconds, by the name of the figure.
-type samples struct {
-	names []string // in the order of their first samples
-	ms    map[string][]float64
-}
-
-func (s *samples) add(name string, ms float64) {
-	if s.ms[name] == nil {
-		s.names = append(s.names, name)
-	}
-	s.ms[name] = append(s.ms[name], ms)
-}
-
-// time adds the duration of an operation.
-func (s *samples) time(name string, operation func() error) error {
-	began := time.Now()
-	if err := operation(); err != nil {
-		return fmt.Errorf("%s: %w", name, err)
-	}
-	s.add("franz-go: "+name, float64(time.Since(began).Microseconds())/1e3)
-	return nil
-}
-
-// parse adds the output of a program. Each of its lines has the name of a figure, a tab, and milliseconds.
-func (s *samples) parse(out string) error {
-	for line := range strings.Lines(out) {
-		name, number, _ := strings.Cut(strings.TrimSpace(line), "\t")
-		ms, err := strconv.ParseFloat(number, 64)
-		if err != nil {
-			return fmt.Errorf("its output has a line without a time: %q", line)
-		}
-		s.add(name, ms)
-	}
-	return nil
-}
-
 // waitsClient runs the operations. narrow is a topic with one partition, and wide one that has never been written to.
 type waitsClient func(ctx context.Context, t *target, narrow, wide *topic, s *samples) error
 
@@ -62,15 +24,13 @@ func waits(ctx context.Context, t *target, o options, put sink) error {
 	for _, program := range o.programs {
 		clients = append(clients, programWaits(program))
 	}
-	s := &samples{ms: map[string][]float64{}}
+	s := newSamples()
 	for _, client := range clients {
 		if err := runWaits(ctx, t, o, client, s); err != nil {
 			return err
 		}
 	}
-	for _, name := range s.names {
-		put(name, "ms", percentile(s.ms[name], 0.5))
-	}
+	s.putMedians(put)
 	return nil
 }
 
@@ -91,18 +51,7 @@ func runWaits(ctx context.Context, t *target, o options, client waitsClient, s *
 
 func programWaits(program string) waitsClient {
 	return func(ctx context.Context, t *target, narrow, wide *topic, s *samples) error {
-		client, err := command(ctx, fmt.Sprintln(program, t.addr, narrow.name, wide.name, wide.partitions, waitRepeats))
-		if err != nil {
-			return err
-		}
-		out, err := client.Output()
-		if err == nil {
-			err = s.parse(string(out))
-		}
-		if err != nil {
-			return fmt.Errorf("%s: %w", program, err)
-		}
-		return nil
+		return s.run(ctx, program, t.addr, narrow.name, wide.name, fmt.Sprint(wide.partitions, waitRepeats))
 	}
 }
 

@@ -21,7 +21,7 @@ func TestWaitsHasAFigureForEachOperation(t *testing.T) {
 }
 
 func TestOutputOfAProgramMustHaveTimes(t *testing.T) {
-	s := &samples{ms: map[string][]float64{}}
+	s := newSamples()
 	require.NoError(t, s.parse("Java: b\t2.5\r\nJava: a\t1\nJava: b\t3E-1\n"))
 	require.Equal(t, []string{"Java: b", "Java: a"}, s.names)
 	require.Equal(t, []float64{2.5, 0.3}, s.ms["Java: b"])
