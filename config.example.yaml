@@ -203,7 +203,7 @@ storage:
 
   # The size of all topics together above which the oldest records are deleted
   # early, as in 100GiB, or as a share of the volume, as in 80% (default "": no
-  # limit). It spares small and internal topics, mirrors, and topics whose
+  # limit). It protects small and internal topics, mirrors, and topics whose
   # records never expire. "doctor --storage.size_limit" shows which topics a
   # limit would shorten.
   size_limit: ""

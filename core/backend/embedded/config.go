@@ -45,7 +45,7 @@ type Config struct {
 	Sync bool `config:"sync"`
 	// SizeLimit is the size of all topics together above which the oldest records are
 	// deleted early, as in 100GiB, or as a share of the volume, as in 80% (default "": no
-	// limit). It spares small and internal topics, mirrors, and topics whose records never
+	// limit). It protects small and internal topics, mirrors, and topics whose records never
 	// expire. "doctor --storage.size_limit" shows which topics a limit would shorten.
 	SizeLimit string `config:"size_limit"`
 	// OpenFiles is the maximum number of segment files kept open (default 1000;

@@ -43,7 +43,7 @@ import (
 
 const (
 	// stallTimeout is how long a commit that has its result may stay in the plugin before the next one stops waiting.
-	// It is shorter than the default request and session timeouts of Kafka's clients.
+	// It is shorter than the default request and session timeouts of Kafka's Java client.
 	stallTimeout = 20 * time.Second
 	// lockTimeout replaces stallTimeout if the plugin passed the next commit on only after the previous one had its
 	// result. A plugin that holds a mutex during the call always does that, and others rarely do.
