@@ -69,7 +69,7 @@ func TestEveryLoadThatWritesMuchWarmsTheMemory(t *testing.T) {
 	d.bytes = 2 * smallLoad
 	d.java = "false"
 	for _, row := range formatRows {
-		if row.name == "latency" || row.name == "transactions" {
+		if row.name == "latency" || row.name == "transactions" || row.name == "backlog" { // they time no large write
 			continue
 		}
 		ctx, cancel := context.WithCancel(t.Context())
