@@ -6,6 +6,9 @@ import "github.com/iggykafka/gateway/coordinator"
 // response is how a consumer learns that a restart has lost its group. The transaction coordinator uses the function
 // to find out until when a consumer may have been reading with its old membership.
 //
+// If this run has restored any group with unconfirmed members (unconfirmed.go), the function is also called before each
+// FENCED_MEMBER_EPOCH, in whichever group.
+//
 // Call OnUnknownMember before the first request. notify must not block.
 func (c *Host) OnUnknownMember(notify func(group string)) { c.onUnknownMember = notify }
 

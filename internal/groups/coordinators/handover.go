@@ -35,7 +35,7 @@ const (
 	savedNoGroups
 	// unknownRun means that the store has neither entry. It may be new, or have had only the memory coordinator. If it
 	// has saved groups, they may be current or outdated, because releases before 1.0.0-rc.9 wrote the first entry late
-	// or never, and did not write the second.
+	// or never, and did not write the second. A format.GroupsSavedSince that cannot be parsed also gives unknownRun.
 	unknownRun
 )
 
@@ -77,7 +77,8 @@ func (e *historyEntries) read(ctx context.Context) (history, error) {
 	return *e.found.Load(), nil
 }
 
-// recordHandover creates format.GroupsSavedSince, unless the store has it. Call it only after read has succeeded.
+// recordHandover writes format.GroupsSavedSince, unless the store has it with a value that can be parsed. Call it only
+// after read has succeeded.
 func (e *historyEntries) recordHandover(ctx context.Context) error {
 	h := e.found.Load()
 	if h.previous == savedItsGroups || e.recorded.Load() {

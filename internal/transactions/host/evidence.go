@@ -67,7 +67,7 @@ type sending struct {
 	member   bool // the request names a member
 	offset   int64
 	began    time.Time // the start of its transaction
-	trusted  bool      // its consumer holds no input from before the restart
+	trusted  bool      // its consumer counts as having no old input, or settleOverlap has found an overlap with it
 }
 
 func newEvidence(restart, firstOpen time.Time, inputs Inputs, background *tasks.Group) *evidence {
@@ -184,17 +184,22 @@ func (v *evidence) input(group string, p transaction.Partition, committed state.
 	return in
 }
 
-// record notes an offset that was accepted.
+// record notes an offset that was accepted. It needs no committed offset, because settleOverlap has created the group's
+// progress from that, earlier in the same request. If that has been evicted since, from becomes 0, which is safe.
 func (v *evidence) record(group string, p transaction.Partition, sent sending) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	v.input(group, p, state.Committed{}).last = &sent
 }
 
-// overlaps reports whether another consumer has evidently processed the same records. That can happen to
+// settleOverlap reports whether another consumer has evidently processed the same records. That can happen to
 // new records too, because a consumer keeps fetching until a heartbeat tells it of the restart. Between
 // two trusted consumers, the membership check is enough, as in Kafka.
-func (v *evidence) overlaps(group string, p transaction.Partition, sent sending, committed state.Committed, pending bool) bool {
+//
+// If it finds an overlap, it marks the other consumer's offset as trusted, so that the sender passes once it has rewound
+// and is trusted too. Say that A has committed offset 15 of a partition that gets no more records, and that B sends 15
+// with each transaction. The committed offset always covers B's, so without the mark B would be refused every time.
+func (v *evidence) settleOverlap(group string, p transaction.Partition, sent sending, committed state.Committed, pending bool) bool {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	last := v.input(group, p, committed).last
@@ -205,24 +210,29 @@ func (v *evidence) overlaps(group string, p transaction.Partition, sent sending,
 	// committed since the restart either covers this one, or was committed after this transaction began.
 	overlap := pending || v.sinceRestart(committed) && (sent.offset <= committed.Offset || sent.began.UnixMilli() < committed.Time)
 	if overlap {
-		last.trusted = true // otherwise a consumer that repeats an idle partition's offset would never pass
+		last.trusted = true
 	}
 	return overlap
 }
 
 // hadInput reports whether an untrusted consumer may have read a transaction's input before it learned
-// of the restart.
+// of the restart. Like record, it relies on settleOverlap to have created the group's progress in the partition.
 func (v *evidence) hadInput(ctx context.Context, group string, p transaction.Partition, sent sending) bool {
 	v.mu.Lock()
 	in, lost := v.input(group, p, state.Committed{}), v.lastLoss(group)
-	// passed means that the last accepted offset came from this same member, which was not trusted then either.
-	passed := sent.member && in.last != nil && in.last.consumer == sent.consumer && !in.last.trusted
+	acceptedBefore := sent.member && in.last != nil && in.last.consumer == sent.consumer && !in.last.trusted
 	caughtUp := in.caughtUp != nil && in.caughtUp == lost.ends
 	v.mu.Unlock()
 	switch {
-	case passed: // it was a current member then, so a later loss is another consumer's
+	case acceptedBefore:
+		// This member sent the partition's last accepted offset, and passed the check then without being trusted. It was
+		// a current member, so it knew of the restart already. If the group has had a loss since, another consumer has
+		// learned of the restart, which does not make this member's input old.
 		return false
-	case sent.began.Before(lost.at): // the input may be from a partition that it no longer has, and does not name
+	case sent.began.Before(lost.at):
+		// The transaction may span its consumer's loss. Say that the consumer read partitions 0 and 1, rejoined, and got
+		// only 0. The request then names only 0, but the transaction also has results from 1. So it is not enough that
+		// the named partitions had no old input.
 		return true
 	case caughtUp:
 		return false

@@ -93,6 +93,8 @@ func (in *producerInput) advance(next *state.State) (rewound []consumerKey) {
 	case next == nil, next.Phase == transaction.Empty:
 		in.status, rewound = inputAfterRestart, in.refused
 	case next.Phase == transaction.PrepareAbort && in.refusedMember:
+		// The member that rewinds is known, and the caller trusts it. With inputRewound, the next member to use this
+		// producer would be trusted too, although in a pool that may be one that has not rewound.
 		in.status, rewound = min(in.status, inputUnknown), in.refused
 	case next.Phase == transaction.PrepareAbort:
 		in.status, rewound = min(in.status, inputRewound), in.refused
@@ -124,8 +126,9 @@ func (h *Host) newInputCheck(e *entry, r transaction.OffsetsRequest, next *state
 	if v == nil { // no producer is older than the restart
 		return inputCheck{}, false
 	}
-	// The groups were lost either at this restart, or at an earlier one that an open transaction has outlived too. In
-	// the second case there are no snapshots, so every partition counts as having had uncommitted records.
+	// VolatileGroup means that this restart has lost the groups. Otherwise they have been saved since SavedSince, but a
+	// transaction that is older than that has outlived an earlier restart, which did lose them. In that second case
+	// there are no snapshots, so every partition counts as having had uncommitted records.
 	groupsWereLost := r.VolatileGroup || v.openBefore(r.SavedSince)
 	if !groupsWereLost {
 		return inputCheck{}, false
@@ -143,15 +146,19 @@ func (c inputCheck) run(ctx context.Context, committed map[transaction.Partition
 		return errOpenAtRestart
 	}
 	group := c.request.Group
-	pendingAtRestart, pending := c.pending.partitions(group, true), c.pending.partitions(group, false)
+	const onlyLoaded = true // only the transactions that were loaded at startup
+	pendingAtRestart := c.pending.partitions(group, onlyLoaded)
+	pending := c.pending.partitions(group, !onlyLoaded)
 	var conflict error
 	for _, o := range c.request.Offsets {
 		if pendingAtRestart[o.Partition] { // this consumer may have read the same records
 			return errTwoConsumers
 		}
 		sent := c.sending(o)
-		// The loop goes on after a conflict, so that one refusal settles all partitions.
-		if c.evidence.overlaps(group, o.Partition, sent, committed[o.Partition], pending[o.Partition]) {
+		// The loop goes on after a conflict, so that settleOverlap sees every partition. Otherwise each overlap would
+		// cost a refusal of its own.
+		overlapped := c.evidence.settleOverlap(group, o.Partition, sent, committed[o.Partition], pending[o.Partition])
+		if overlapped {
 			conflict = errTwoConsumers
 		}
 		switch {
@@ -167,9 +174,12 @@ func (c inputCheck) run(ctx context.Context, committed map[transaction.Partition
 	return conflict
 }
 
-// sending describes one offset of the request. Its consumer is trusted if the producer has been initialized or has
-// aborted since the restart, if the restart is long ago and the producer has had offsets accepted, or if the evidence
-// trusts the consumer itself.
+// sending describes one offset of the request. Its consumer is trusted in three cases:
+//
+//   - The producer's status is inputAfterRestart or inputRewound. Not every abort leads to the latter (see advance),
+//     and it lasts only until a member's offsets are accepted (see noteAcceptance).
+//   - The restart is long ago, and the producer has had offsets accepted since.
+//   - The evidence trusted the consumer itself when the transaction began.
 func (c inputCheck) sending(o transaction.Offset) sending {
 	consumer := c.evidence.consumerOf(c.request, o.Partition)
 	trusted := c.producer.status <= inputRewound || c.late && c.producer.accepted || c.evidence.trusts(consumer, c.began)
@@ -199,6 +209,8 @@ func (c inputCheck) noteAcceptance() {
 			c.evidence.trust(sent.consumer, c.began)
 		}
 	}
+	// This member is taken for the one that has rewound, and is now trusted by its ID. The producer's abort says nothing
+	// about any other member.
 	if isMember && c.producer.status == inputRewound {
 		c.producer.status = inputUnknown
 	}
