@@ -71,7 +71,8 @@ func (a *acquirer) run(ctx context.Context) error {
 		switch {
 		case err == nil:
 			return nil
-		case a.opts.Mode.standsBy() && (owned || errors.Is(err, errResync)): // a live owner is no failure for a standby
+		case a.opts.Mode.standsBy() && (owned || errors.Is(err, errResync)):
+			// A standby may wait for ever. Neither a live owner nor having to replay the log (errResync) is a failure.
 			restarts, attempt = 0, 0
 		case owned, isFinal(err):
 			return err
@@ -95,7 +96,9 @@ func isFinal(err error) bool {
 	return errors.As(err, new(refusal)) || errors.Is(err, backend.ErrStorage) || driver.Code(err) == ierror.UnauthorizedCode
 }
 
-// showsChangedLog reports whether an attempt has failed because the generations or their owner changed meanwhile.
+// showsChangedLog reports whether an attempt has failed because the generations or their owner changed meanwhile:
+// there is a new generation (errMoved), the log has lost its end (errShort), its topic was deleted (errGone, notFound),
+// or another gateway owns it (errFenced).
 func showsChangedLog(err error) bool {
 	return errors.Is(err, errMoved) || errors.Is(err, errShort) || errors.Is(err, errGone) || errors.Is(err, errFenced) || notFound(err)
 }
@@ -117,7 +120,7 @@ func (a *acquirer) attempt(ctx context.Context) error {
 	if err := a.takeOver(ctx, l); err != nil {
 		return err
 	}
-	a.claimed = l
+	a.claimed = l // if the claim is from an earlier attempt, a.claimed is still that attempt's copy of the log
 	if err := a.checkNewest(ctx, l); err != nil {
 		return err
 	}
@@ -134,6 +137,7 @@ func (a *acquirer) takeOver(ctx context.Context, l *topicLog) error {
 		if l.state.lost != lost {
 			return errMoved // a new replay shows whether the records are lost for good
 		}
+		// The Gate sees the content that the wait has left. uuid.Nil tells it that no owner is known to be running.
 		if err := a.admit(l.state, uuid.Nil); err != nil {
 			return err
 		}
@@ -166,7 +170,8 @@ func (a *acquirer) waitForLease(ctx context.Context, l *topicLog) error {
 // claim writes a claim. If that is valid, the lease counts from began. The error is *OwnedError if another gateway
 // has written first.
 func (a *acquirer) claim(ctx context.Context, l *topicLog, began time.Time) error {
-	a.claimed = l
+	a.claimed = l // for releaseClaim, because a write that fails may have been stored
+	// Our lease must not have a lower format version than an earlier owner's; see leaseVersion.
 	a.holder.earlierVersion = max(a.holder.earlierVersion, l.state.version)
 	if err := a.holder.claim(ctx, l); err != nil {
 		return err
@@ -178,6 +183,9 @@ func (a *acquirer) claim(ctx context.Context, l *topicLog, began time.Time) erro
 
 // activate writes what a claimed log needs before its first commit. That is the mark, if the former owner
 // stopped before it could write that, and a renewal, if the lease is a timed one.
+//
+// The renewal goes with this owner's terms, unless the log has them already (propose). Once both are stored, the lease
+// counts from the beginning of that write (grant), and the owner may use the grace in those terms (useStoredGrace).
 func (a *acquirer) activate(ctx context.Context, l *topicLog) error {
 	if !l.state.marked {
 		if err := a.holder.append(ctx, l, newEntry(record{kind: kindMark})); err != nil {

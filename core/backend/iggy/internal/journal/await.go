@@ -30,7 +30,8 @@ func (a *acquirer) await(ctx context.Context, l *topicLog) error {
 	logged := false
 	// Wait while the log has an owner that has not released the lease, and may still hold it.
 	for s.last != none && !s.released && time.Since(start) < a.expiry(s.lease) {
-		// The owner of a timed lease names its connections in its terms, and may act until its grace is over.
+		// An untimed lease names the owner's connections. A timed one names none, and departed is false for an empty
+		// list. Its owner names them in its terms instead, but may act until its grace is over, so they count only then.
 		addresses := s.lease.addresses
 		if t, ok := s.terms(); ok && t.Grace > 0 && time.Since(start) >= t.Grace {
 			addresses = t.Connections
@@ -60,7 +61,8 @@ func (a *acquirer) await(ctx context.Context, l *topicLog) error {
 		case s.successor != 0: // the owner has begun a new generation
 			return errMoved
 		case s.last != before && !s.released && !departed(ctx, a.stream.caps.Peers, s.lease.addresses):
-			// A killed owner's in-flight write does not prove that it is alive.
+			// A killed owner's in-flight write does not prove that it is alive. But with a timed lease any record counts,
+			// because it begins a new grace. So this check uses the connections of the lease, and never those of the terms.
 			return &OwnedError{a.opts.Stream, s.lease}
 		}
 	}

@@ -31,7 +31,7 @@ func (a *acquirer) find(ctx context.Context) (*topicLog, error) {
 		numbers = append(numbers, g.number)
 		a.lessDurable[g.number] = a.stream.lessDurable(g)
 	}
-	for _, n := range numbers {
+	for _, n := range numbers { // newest first
 		l, err := a.replay(ctx, n)
 		if err != nil {
 			return nil, err
@@ -90,6 +90,7 @@ func (a *acquirer) followSeals(ctx context.Context, l *topicLog) (*topicLog, err
 func (a *acquirer) replay(ctx context.Context, number uint64) (*topicLog, error) {
 	l := a.stream.open(number)
 	l.follower = a.opts.Follower
+	// The server may have failed to save an earlier owner's write. We know of no such send, so the FailedSend is empty.
 	if err := a.stream.awaitSaved(ctx, l, driver.FailedSend{}); err != nil {
 		return nil, err
 	}
@@ -128,6 +129,7 @@ func (a *acquirer) checkNewest(ctx context.Context, l *topicLog) error {
 	if err != nil {
 		return err
 	}
+	// found is newest first, so the loop takes the later generations off its front, and leaves l and the older ones.
 	var later []uint64
 	for ; len(found) > 0 && found[0].number > l.number(); found = found[1:] {
 		later = append(later, found[0].number)
@@ -139,6 +141,8 @@ func (a *acquirer) checkNewest(ctx context.Context, l *topicLog) error {
 			return errMoved
 		}
 	}
+	// The later generations are unmarked, so they can be deleted at once. The older ones are kept until their successors
+	// have had time to reach the disk. inherit expects l at the front of found, and does not schedule it.
 	a.stream.garbage = later
 	a.stream.replaced.inherit(found, l.age)
 	return nil

@@ -26,7 +26,8 @@ type Options struct {
 	// unavailable (0 means 1s). A write that takes over half of it counts as slow, and
 	// commits wait longer while writes are slow.
 	Patience time.Duration
-	// StoreSlowWrites makes SlowWrite work, and reserves the key "grace".
+	// StoreSlowWrites makes the owner store how long its writes take while they are slow, under the reserved key
+	// "grace". Any gateway can read that with SlowWrite, to extend its timeouts or to warn the operator.
 	StoreSlowWrites bool
 	// FloorBytes and FloorRecords set when a log is compacted: when it exceeds a floor
 	// plus four times its content (0 means 8 MiB and 20,000 records).
@@ -48,13 +49,15 @@ type Options struct {
 
 	// Mode says how this gateway gets, keeps and loses the lease. The default is Untimed.
 	Mode LeaseMode
-	// ID is the Journal.Holder, which must never have been used before. The default is random.
+	// ID names this gateway as the writer of its records, and Journal.Holder returns it. It must never have been used
+	// before. The default is random.
 	ID uuid.UUID
 	// Host and PID identify this gateway to one that is refused the lease. They
 	// default to those of the process.
 	Host string
 	PID  int
-	// Gate, if set, can refuse the journal because of its content.
+	// Gate, if set, sees the content before this gateway follows or claims the journal, and can make Open fail. The
+	// backend uses it to compare its settings with those that the owner has stored.
 	Gate Gate
 	// TTL is how long an untimed lease, ours or another gateway's, lasts without a write (0 means 15s). It must be
 	// well above Renew.
@@ -73,13 +76,14 @@ type Options struct {
 
 	// LeaseTime is the duration of the lease, from the owner's last record (0 means TTL).
 	LeaseTime time.Duration
-	// Grace, if set, is how long after a renewal Current succeeds without waiting for the next. Another gateway
-	// takes over after that time if the owner seems dead. It grows while writes are slow, and reserves the key "grace".
+	// Grace, if set, lets another gateway take over early: when the owner seems dead, and has been silent for that long.
+	// In return, Current succeeds at once for only 0.9 graces after a renewal, and then waits for the next (current.go).
+	// The grace grows while writes are slow, and reserves the key "grace".
 	Grace time.Duration
 
 	// The modes Standby and Controller use these options.
 
-	// Follower, if set, receives the progress while Open follows the journal.
+	// Follower, if set, lets other goroutines see the owner and the content while Open still follows the journal.
 	Follower *Follower
 	// Predecessors are the IDs of earlier owners that are known to have closed the journal. Open does not wait for
 	// their leases.
@@ -90,7 +94,7 @@ type Options struct {
 	// PeerAddress is where the other active gateways reach this one. It is stored in the lease, which raises the
 	// journal's format to version 3 for good.
 	PeerAddress string
-	// Deployment connects this gateway with the other active ones.
+	// Deployment is given the content while Open follows the journal, and is asked whether the controller seems dead.
 	Deployment Deployment
 }
 

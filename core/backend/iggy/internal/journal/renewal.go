@@ -24,9 +24,11 @@ type timedLease struct {
 
 // untimedLease tells whether an untimed lease still names the owner's connections.
 type untimedLease struct {
-	sendsHeld   bool      // sends are waiting for the lease to name a new connection
-	reconnected bool      // all connections of the last renewal are closed, and new ones are open
-	unlisted    time.Time // when the lease named none because the server was unreachable; otherwise zero
+	sendsHeld   bool // sends are waiting for the lease to name a new connection
+	reconnected bool // all connections of the last renewal are closed, and new ones are open
+	// A lease names only the connections that the server lists. unlisted is when the owner last asked for that list, if
+	// the server was unreachable then, so that the lease names none. Otherwise it is zero.
+	unlisted time.Time
 }
 
 // due reports whether to renew the lease.
@@ -49,20 +51,23 @@ func (r renewal) timedDue(now time.Time) bool {
 // untimedDue renews a lease after an interval without a write, or when it has to name other connections.
 func (r renewal) untimedDue(now time.Time) bool {
 	idle := now.Sub(r.wrote) >= r.interval
-	// A lease without connections makes a successor wait longer, so it is replaced well before the next renewal.
+	// If the lease names no connections, a successor has to wait for the whole TTL. So the owner asks for the list
+	// again after a fifth of the interval.
 	shouldListAgain := !r.untimed.unlisted.IsZero() && now.Sub(r.untimed.unlisted) >= r.interval/5
 	return idle || r.untimed.sendsHeld || r.untimed.reconnected || shouldListAgain
 }
 
 // dueInCompaction reports whether to renew the lease between two writes of a compaction. Only a timed
-// lease is renewed there.
+// lease is renewed there. An untimed one may run out meanwhile, which loses nothing: the owner keeps the journal unless
+// another gateway claims it, and a claim that comes before the seal makes the seal invalid.
 func (r renewal) dueInCompaction(now time.Time) bool { return r.mode.timed() && r.timedDue(now) }
 
-// outlastsSeal reports whether a timed lease is young enough for two more slow writes without a renewal. Near the end
-// of a compaction, the second of them is the seal, which renews the lease.
+// outlastsSeal reports whether a timed lease is young enough for two more slow writes without a renewal. At the end of
+// a compaction, those are the record that completes the new generation, and the seal, which renews the lease.
 //
-// Take a lease of 10 s, of which the owner may use 9 s (lease.Usable), and slow writes of 2 s. If the lease is less
-// than 4.3 s old, which is 3/7 of it, both writes end before it is 8.3 s old. That leaves a margin of 0.7 s.
+// The limit of 3/7 leaves the two writes almost half of the lease. Take a lease of 10 s, of which the owner may use 9 s
+// (lease.Usable), and slow writes of 2 s. If the lease is less than 4.3 s old, both writes end before it is 8.3 s old.
+// That leaves a margin of 0.7 s.
 func (r renewal) outlastsSeal(now time.Time) bool {
 	return lease.Within(r.timed.granted, r.timed.duration*3/7, now)
 }
