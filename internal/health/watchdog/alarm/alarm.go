@@ -90,11 +90,14 @@ func (a *Alarm) CallRejected(now, began Ticks) (counted bool) {
 	return true
 }
 
-// Excuse is the event of a wider outage, which need not be listed yet. If calls fail only during
-// it, the alarm ends soon after it, without proof.
+// Excuse is the event of a wider outage that may explain the failures, but need not be listed as a problem yet. It does
+// not change the State, so the alarm can still fire. But if calls fail only during the outage, the alarm ends soon after
+// it, without proof.
 func (a *Alarm) Excuse(now Ticks) { a.excuse.outageSeen(now) }
 
-// Suppress is Excuse for a problem that is listed. The alarm fires again if it outlasts that.
+// Suppress is the event that a listed problem explains the failures. It excuses the alarm, and also keeps it from being
+// listed beside that problem. The alarm can fire again if its failures outlast the problem. An Unconfirmed alarm ignores
+// the event, and so gets no excuse either.
 func (a *Alarm) Suppress(now Ticks) {
 	if a.state != Unconfirmed {
 		a.state = Suppressed
@@ -102,8 +105,9 @@ func (a *Alarm) Suppress(now Ticks) {
 	}
 }
 
-// Unsuppress is the event that the suppressing problem has ended, for an operation that may go on failing without it.
-// An alarm with recent failures then fires without waiting for the next one.
+// Unsuppress is the event that no other problem explains the failures any more. The host need not send it: a suppressed
+// alarm normally waits for new evidence, such as the next failure. It is for an operation that may go on failing without
+// the other problem, and makes an alarm with recent failures fire at once.
 func (a *Alarm) Unsuppress(now Ticks) {
 	if a.established() && a.failedLately(now) {
 		a.state = Firing
@@ -119,8 +123,11 @@ func (a *Alarm) advance(now Ticks) {
 // fail notes the failure of a call or probe.
 func (a *Alarm) fail(now, began Ticks) {
 	if a.state == Unconfirmed {
+		// A call that has hung counts for at most Interval, because others may have succeeded meanwhile. Probes then show
+		// whether the failures last. No probe can repeat a Passive operation, so there the whole wait counts, and one
+		// request that has hung for Grace is enough.
 		a.firstFailure = began
-		if a.probing != Passive { // other calls may have succeeded while this one hung
+		if a.probing != Passive {
 			a.firstFailure = max(began, now-Interval)
 		}
 	}

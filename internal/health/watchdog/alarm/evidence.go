@@ -17,7 +17,8 @@ const (
 	missingCause
 	// untestable means that a probe has found that the storage fails, in a way that only a real write can test.
 	untestable
-	// rejecting means that a plugin has given a probe the same error as the calls.
+	// rejecting means that a plugin has given a probe the same error as the calls. Probes pass through the plugins that
+	// decorate the backend, as calls do.
 	rejecting
 )
 
@@ -31,7 +32,9 @@ func (e *evidence) probePassed() {
 // callFailed takes a failed call. Only one that began after the latest probe contradicts that probe.
 func (e *evidence) callFailed(p Probing, beganAfterProbe bool) {
 	switch {
-	case p == Passive: // what passed was another client's request, and the next such success counts again
+	case p == Passive:
+		// What passed was no probe, but another client's request. So this failure does not show that probes miss the
+		// cause, and the next such success is weak evidence again.
 		*e = failing
 	case *e == passing && beganAfterProbe:
 		*e = missingCause
@@ -41,5 +44,6 @@ func (e *evidence) callFailed(p Probing, beganAfterProbe bool) {
 // needsWrite reports whether a probe that passes shows nothing, so that only a client's write can.
 func (e *evidence) needsWrite() bool { return *e == missingCause || *e == untestable }
 
-// requestsAreBlameless reports whether a probe has shown that the error does not depend on what clients send.
+// requestsAreBlameless reports whether a probe has shown that the error does not depend on what clients send. Either
+// the probe got the same error without their records (rejecting), or the storage itself fails writes (untestable).
 func (e *evidence) requestsAreBlameless() bool { return *e == rejecting || *e == untestable }

@@ -25,11 +25,11 @@ const (
 	Passed
 	// Inconclusive means that only a real write can test the cause.
 	Inconclusive
-	// WritesFail is like Inconclusive, but also says that only writes fail. An outage that seemed to excuse the alarm
-	// was then caused by those writes, and is no excuse.
+	// WritesFail is like Inconclusive, but also says that the storage responds to everything except writes. If the
+	// backend's health check fails too, those writes are the reason. So that outage is no excuse for the alarm.
 	WritesFail
-	// Rejected means that a plugin has given the probe the same error as the calls. The error thus
-	// does not depend on their records, but it may still be the plugin's policy.
+	// Rejected means that a plugin that decorates the backend has given the probe the same error as the calls. So their
+	// records are not to blame. But the plugin may refuse everything on purpose, so the probe does not count as a failure.
 	Rejected
 	// Timed says nothing but how long the backend has taken.
 	Timed
@@ -81,8 +81,9 @@ func (a *Alarm) probesDetectCause() bool {
 	case Repeat:
 		return true
 	case DryRun:
-		// Dry runs detect this cause if the previous one has failed. But a call that has failed in a later second may
-		// have another cause.
+		// Dry runs detect this cause if the previous one has failed. Such a probe sets lastFailure and lastProbe to the
+		// same time. A call that has failed in a later second moves lastFailure on, and may have another cause. The times
+		// are also equal in a new alarm that has had no probe, but that one is not Firing.
 		previousFailed := a.evidence == failing && a.lastFailure == a.lastProbe
 		return a.state == Firing && previousFailed
 	}
@@ -96,6 +97,7 @@ func (a *Alarm) probeWasSlow(now Ticks) {
 	if !a.established() {
 		return
 	}
+	// This slow probe is the second if there was an earlier one, and that did not fall into a wider outage.
 	isSecond := a.lag.state != noLag && !a.excuse.covers(a.lag.lastSlowProbe)
 	if isSecond {
 		a.state = Firing
