@@ -14,7 +14,9 @@ import (
 
 // Copy is the entry point of the migrate command and of a replica. It takes over from any other run, and copies until
 // the target has what the source held at the start. A following run goes on until ctx ends, or until the finish or
-// promote command takes over, and neither is an error. The summary is nil if the run could not start.
+// promote command takes over. Neither is an error by itself, but findings can still make the result ErrIncomplete (see
+// resultOfFollowing). The summary is nil if the run could not start, which is an error even if ctx has ended the wait
+// for the source.
 func Copy(ctx context.Context, sides *pair.Pair, options Options) (*Summary, error) {
 	r := New(sides, options)
 	if _, err := sides.ReadTarget(ctx); err != nil { // this also loads the state
@@ -39,8 +41,8 @@ func (r *Run) copyOnce(ctx context.Context) (*Summary, error) {
 
 // follow waits for the source, takes over, and copies until something ends the run.
 //
-// If finish or promote has ended it, that must not be an error. A service manager would restart the run, and the new run
-// would then take over from that command.
+// If finish or promote ends its copying, it does not return state.ErrSuperseded. A service manager would restart a run
+// that fails, and the new run would then take over from that command.
 func (r *Run) follow(ctx context.Context) (*Summary, error) {
 	source, target, err := r.awaitSides(ctx)
 	if errors.Is(err, errEndedByCommand) {
@@ -69,7 +71,9 @@ var errEndedByCommand = errors.New("finish or promote was started")
 // mirror has been promoted already.
 func (r *Run) awaitSides(ctx context.Context) (source, target cluster.Metadata, err error) {
 	generationBefore := r.pair.State().Generation() // the number of claims so far
-	var giveUpErr error                             // ends the wait, and is kept from Retry, which judges only the source
+	// Retry takes any error of its function for the source's. So the function ends the wait for another reason, such as
+	// an error of the target, by setting giveUpErr and returning nil.
+	var giveUpErr error
 	err = r.pair.Source.Retry(ctx, func() (sourceErr error) {
 		source, sourceErr = r.probeSource(ctx)
 		target, giveUpErr = r.pair.ReadTarget(ctx)
@@ -137,7 +141,9 @@ func (r *Run) catchUpUntilSuperseded(ctx context.Context) error {
 	return r.pair.StateLog.Refresh(ctx) // it finds the later claim, and returns state.ErrSuperseded
 }
 
-// resultOfFollowing returns the result of a following run whose copying has ended with err.
+// resultOfFollowing returns the result of a following run whose copying has ended with err. Being stopped by the
+// caller, or by finish or promote, is no error. But findings that include errors still give ErrIncomplete, except in a
+// mirroring run that one of those commands has ended.
 func (r *Run) resultOfFollowing(ctx context.Context, err error) (*Summary, error) {
 	endedByCommand := errors.Is(err, state.ErrSuperseded) && r.pair.State().Claim.ByFinishOrPromote
 	switch {
@@ -147,7 +153,7 @@ func (r *Run) resultOfFollowing(ctx context.Context, err error) (*Summary, error
 		return r.Result(err)
 	}
 	r.reportEndByCommand()
-	if r.kind.is(mirroring) { // it succeeds even if its findings include errors, for which Result would fail
+	if r.kind.is(mirroring) {
 		return r.summary(), nil
 	}
 	return r.Result(nil)

@@ -35,7 +35,8 @@ type Options struct {
 	Progress *monitor.Progress
 	// OnFinding, unless nil, is called with each new finding, so that the caller can print it at once.
 	OnFinding func(assess.Finding)
-	// OnResolved, unless nil, is called with a message when the run has settled a doubt that verdicts warn of.
+	// OnResolved, unless nil, is called with a message when the run has settled a doubt that verdicts warn of. The
+	// only such message says that a partition's keys have been compared, and are equal on both sides.
 	OnResolved func(message string)
 }
 
@@ -64,8 +65,11 @@ type environment struct {
 }
 
 // hasFailedOver reports whether a topic has been promoted, and no mirror is left to follow. If the source comes
-// back after that, its access is out of date, and must not be copied. There are two exceptions, in which the copying
-// goes on: this run was started by the finish command, or the promotion was a drill, which NothingToFollow checks.
+// back after that, its access is out of date, and must not be copied.
+//
+// It is false for a finishing run, which has to copy the last changes, and for a run without mirrors.
+// It is also false after a drill, which NothingToFollow checks. A drill is a promotion that the operator has
+// marked as a test, so that the run goes on even if no mirror is left.
 func (e *environment) hasFailedOver(snapshot *observe.Snapshot) bool {
 	if !e.kind.is(mirrorOnce | mirroring) {
 		return false

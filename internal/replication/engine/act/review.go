@@ -54,7 +54,9 @@ type review struct {
 	justCaughtUp bool // from checkProgress: the run has caught up in this review
 	idle         bool // from checkProgress: the run must go on, but its workers have nothing to fetch
 
-	comparedAllSettings bool // from syncSettings: it has compared the users, and topic configs that this review has read
+	// comparedAllSettings is from syncSettings: its comparison included the users, and reused no topic configs from an
+	// earlier review. settingsDue only asks for a comparison. storeVerdict needs a complete one to clear a lost tail.
+	comparedAllSettings bool
 }
 
 // Review takes a snapshot, copies everything but records, and publishes the verdict. If earlier is not nil, the verdict
@@ -175,7 +177,8 @@ func (v *review) checkProgress(context.Context) error {
 
 // isWaiting reports whether the run must go on even if its workers have nothing to fetch. It waits for a new
 // partition that a broker does not show yet, and fails if that takes too long. Until it has caught up, it also waits
-// for unknown facts, and for jobs that have work left.
+// for unknown facts, and for jobs that have work left. A fact is a value in a snapshot, and is present, absent, or
+// unknown, as after a failed request.
 func (v *review) isWaiting() (bool, error) {
 	r := v.run
 	awaitsNewPartition, err := r.preparer.awaitsNewPartition(v.snapshot)
@@ -189,13 +192,15 @@ func (v *review) isWaiting() (bool, error) {
 			return true
 		}
 		// If the job may have missed a tombstone, the run must compare the keys of both sides before it ends.
-		return r.kind.is(ending) && job.KeyComparisonDue(false)
+		const goesBeyondAim = false // an ending run stops at the aim
+		return r.kind.is(ending) && job.KeyComparisonDue(goesBeyondAim)
 	}
 	return awaitsUnknownFact || slices.ContainsFunc(r.jobs, hasWorkLeft), nil
 }
 
-// rereadsSettings reports whether this review compares the settings that earlier reviews have copied already. Otherwise
-// it only does what those have missed, such as the configs of a new topic.
+// rereadsSettings reports whether this review compares the settings that earlier reviews have copied already. It does
+// when scheduleSettings says so, and once more when the run has caught up. Otherwise it only does what those reviews
+// have missed, such as the configs of a new topic.
 func (v *review) rereadsSettings() bool { return v.settingsDue || v.justCaughtUp }
 
 // addAccess adds the ACLs and quotas that the target lacks.

@@ -76,8 +76,10 @@ func New(sides *pair.Pair, options Options) *Run {
 func (r *Run) provisioner() provision.Target { return r.Target }
 
 // CatchUp alternates reviews and copying until each job has reached its aim, or cannot get further. A following run
-// goes on until ctx ends. An existing job aims at the source's log end offset in the last review before this call. A
-// new job takes its aim from the review that creates it.
+// goes on until ctx ends.
+//
+// A job's aim is the source offset at which it has caught up. An existing job aims at the source's log end offset in the
+// last review before this call. A new job takes its aim from the review that creates it.
 func (r *Run) CatchUp(ctx context.Context) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer r.keyComparer.Wait()

@@ -40,9 +40,9 @@ func (r *Run) syncAndStoreSettings(ctx context.Context, snapshot *observe.Snapsh
 	return r.recorder.storeSourceSummary(ctx, snapshot, settings)
 }
 
-// sync compares and changes the settings in passes, because one change may have to wait for another. For example,
-// permissions are taken away before others are granted. It stops after a pass that changes nothing, and returns the
-// settings that this pass has read.
+// sync compares and changes the settings repeatedly, because one change may have to wait for another. For example,
+// permissions are taken away before others are granted. It stops after an iteration that changes nothing, and returns
+// the settings that this iteration has read.
 func (s *settingsSync) sync(ctx context.Context, snapshot *observe.Snapshot) (settings observe.Settings, err error) {
 	// Only a mirroring run syncs more than topics and their configs. It stops that at a failover: when topics have been promoted
 	// and no mirror is left to follow. Clients then use the target, so the source's access is out of date.
@@ -105,7 +105,8 @@ func (s *settingsSync) read(ctx context.Context, snapshot *observe.Snapshot, syn
 	return settings, s.env.pair.StateLog.Refresh(ctx)
 }
 
-// reconcile makes the changes of one pass. After assess.MaxPasses, it only notes the differences, so that sync ends.
+// reconcile makes the changes of one iteration of sync. After assess.MaxPasses iterations, it only notes the
+// differences, so that sync ends.
 func (s *settingsSync) reconcile(
 	ctx context.Context, snapshot *observe.Snapshot, settings observe.Settings, syncAll bool, pass int,
 ) (changed bool, _ error) {

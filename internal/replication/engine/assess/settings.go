@@ -41,7 +41,7 @@ type Changes struct {
 }
 
 // MaxPasses bounds how often a run calls Reconcile and makes its changes. Some changes wait for others, such as new
-// permissions for a new password. If none fails, this many passes are enough for the longest such chain.
+// permissions for a new password. If none fails, this many iterations are enough for the longest such chain.
 const MaxPasses = 6
 
 // reconciler holds one call of Reconcile. Each step returns its changes, and adds the rest, such as Differences, in place.
