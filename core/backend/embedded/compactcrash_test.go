@@ -150,7 +150,7 @@ func noOrphans(b *box, p backend.Partition) {
 	require.ElementsMatch(b, b.store.SegmentFiles(p), files)
 }
 
-// While a log is compacted repeatedly, readers see offsets in order, and for
+// While a log is compacted repeatedly, fetches see offsets in order, and for
 // each key a value at least as new as when they began.
 func TestCompactUnderReaders(t *testing.T) {
 	t.Parallel()

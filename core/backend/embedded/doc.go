@@ -8,7 +8,7 @@
 //
 // An acknowledged write has been handed to the operating system, so it survives
 // a crash of the process, including kill -9. With Config.Sync it has also been
-// synced, so it survives a power failure, and readers see it only after the
+// synced, so it survives a power failure, and consumers see it only after the
 // sync. Small appends share the sync of one write-ahead log. Topics, their configs
 // and IDs, and the cluster ID are always synced before they are acknowledged.
 //

@@ -130,7 +130,7 @@ func planCompaction(p *partition.Log, cfg topicconfig.Config, now int64) (compac
 	}
 	plan := compactionPlan{p: p, cfg: cfg, start: log.Start, firstDirty: max(p.Compaction.Below, log.Start), stable: log.Stable}
 	// Pass the segments to compaction.Plan, oldest first. Stop at the first one that still gets
-	// appends (it is not sealed), has bytes that readers may not see yet, or extends beyond the
+	// appends (it is not sealed), has bytes that consumers may not see yet, or extends beyond the
 	// last stable offset. decision.Segments is how many of them may be compacted.
 	decision := compaction.Plan(cfg, now, plan.firstDirty, func(yield func(compaction.Segment) bool) {
 		for _, seg := range log.Segments[:max(len(log.Segments)-1, 0)] {

@@ -16,7 +16,7 @@ import (
 	"github.com/iggykafka/gateway/internal/topics/recordage"
 )
 
-// visible returns a segment of 100 bytes, all of which readers see.
+// visible returns a segment of 100 bytes, all of which consumers see.
 func visible(next, created, maxTime int64) segment.Segment {
 	return segment.Segment{Extent: schema.Extent{Next: next, Size: 100, Created: created, MaxTime: maxTime}, VisibleSize: 100}
 }

@@ -1,4 +1,4 @@
-// Package durability decides when a partition's writes are synced, shown to readers and acknowledged.
+// Package durability decides when a partition's writes are synced, shown to consumers and acknowledged.
 // A store chooses one Mode when it opens:
 //
 //	Synced   with storage.sync: write, sync, show, acknowledge
@@ -19,7 +19,7 @@
 //
 // # Terms
 //
-// A batch is shown when the high watermark moves past it, so that readers see it. An append is admitted when it may
+// A batch is shown when the high watermark moves past it, so that consumers see it. An append is admitted when it may
 // be written without overloading the volume. The shared log is the write-ahead log of package wal. A trim syncs the
 // segments that have entries there, and then drops those entries.
 package durability
@@ -42,7 +42,7 @@ type Mode interface {
 	Admit(ctx context.Context, n int, size func(i int) int64) (_ wal.Permit, count int, _ error)
 	// Track returns the Tracker for one partition.
 	Track(Log, Topic) Tracker
-	// VisibleIsDurable reports whether every record that readers see survives a power failure. If so, a checkpoint
+	// VisibleIsDurable reports whether every record that consumers see survives a power failure. If so, a checkpoint
 	// may call the whole visible log synced.
 	VisibleIsDurable() bool
 	// CreatedDir is called after a topic's directory has been created in parent. A mode that promises durability
@@ -62,7 +62,7 @@ type Tracker interface {
 	CreatedFile(dir string) error
 	// AwaitName waits until that sync has ended. If it has failed, the partition is offline.
 	AwaitName()
-	// Wrote is called after a batch has been written to the last segment. It shows the batch to readers, at once or
+	// Wrote is called after a batch has been written to the last segment. It shows the batch to consumers, at once or
 	// after its sync.
 	Wrote(Write)
 	// Pending returns what an acknowledgement of the writes so far must wait for, or nil.

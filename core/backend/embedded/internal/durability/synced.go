@@ -18,7 +18,7 @@ import (
 	"github.com/iggykafka/gateway/core/backend/embedded/internal/wal"
 )
 
-// Synced is the Mode of storage.sync: a batch is shown to readers and acknowledged only after an fsync.
+// Synced is the Mode of storage.sync: a batch is shown to consumers and acknowledged only after an fsync.
 //
 // For a small append, that is the fsync of the shared write-ahead log. A large append syncs its own segment, and so
 // does any append that the shared log cannot take or fails to commit. Both ways end in Log.Show, and an
@@ -209,7 +209,7 @@ func (t *syncTracker) BeforeRoll() error { return t.SyncAll() }
 
 func (t *syncTracker) Rolled(_ segment.Segment, next int64) { t.log.MarkSynced(0, next) }
 
-// Recovered syncs at once, because readers may see only synced records.
+// Recovered syncs at once, because consumers may see only synced records.
 func (t *syncTracker) Recovered(unsynced []segment.Segment) error {
 	return t.mode.syncer.SyncFiles(t.log, unsynced...)
 }
@@ -264,7 +264,7 @@ func (t *syncTracker) startSync(f *segment.File, size int64) (*runningSync, erro
 	return t.running, nil
 }
 
-// runSync syncs a segment, and makes the synced records visible to readers.
+// runSync syncs a segment, and makes the synced records visible to consumers.
 func (t *syncTracker) runSync(f *segment.File, run *runningSync) {
 	syncer := t.mode.syncer
 	end := syncer.Dir.FS.Saturation.Begin()

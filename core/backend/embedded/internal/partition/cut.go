@@ -9,7 +9,7 @@ import (
 	"github.com/iggykafka/gateway/core/backend/embedded/internal/volume"
 )
 
-// logEnd is where a log ended at one instant. It includes the batches that readers did not see yet, because
+// logEnd is where a log ended at one instant. It includes the batches that consumers did not see yet, because
 // the metadata may already describe their producers.
 type logEnd struct {
 	segments int

@@ -4,10 +4,10 @@
 // # Invariants
 //
 //   - A batch is in its file before it is in the list of segments. Package durability decides when
-//     readers see it.
+//     consumers see it.
 //   - A file that holds records is never shortened. After a failed write, appends go to a new segment,
 //     so that leftover bytes cannot turn into records.
-//   - A checkpoint claims no more than readers see. It only saves work: losing one makes recovery read
+//   - A checkpoint claims no more than consumers see. It only saves work: losing one makes recovery read
 //     more, and loses no record.
 //   - A deleted or offline partition takes no write and gets no checkpoint.
 //

@@ -28,7 +28,7 @@ type recovery struct {
 
 	// How the previous process ended, and how this one stores. These do not change.
 
-	// visibleIsDurable is set with storage.sync, where readers see only synced records; see durability.Mode.
+	// visibleIsDurable is set with storage.sync, where consumers see only synced records; see durability.Mode.
 	visibleIsDurable bool
 	// cleanShutdown is set if the previous process shut down cleanly.
 	cleanShutdown bool

@@ -11,14 +11,14 @@ import (
 // Offsets are the offsets that describe a log. None of them ever decreases, and Start <= HighWatermark <= Next.
 type Offsets struct {
 	Start         int64 // the log start offset
-	HighWatermark int64 // readers see the offsets below it
+	HighWatermark int64 // consumers see the offsets below it
 	Next          int64 // offset of the next record that is written
 	// SyncedBelow is an offset below which all records survive a power failure, in their segments or in the shared
 	// log. Later records may be durable too.
 	SyncedBelow int64
 }
 
-// Bounds returns the offsets that readers see.
+// Bounds returns the offsets that consumers see.
 func (o Offsets) Bounds() backend.Bounds { return backend.Bounds{Start: o.Start, End: o.HighWatermark} }
 
 // Status is a copy of a log's offsets and of its last segment, if it has one.
@@ -45,7 +45,7 @@ func (s Snapshot) CanReplace(group []Segment) bool {
 // List is the segments and offsets of one partition. It has no lock and does no I/O: its owner changes
 // the files, and then tells it. The zero value is an empty log. The scripts in testdata show its rules.
 //
-// Readers see a prefix of the log. Only the last segment can have bytes that they do not see yet.
+// Consumers see a prefix of the log. Only the last segment can have bytes that they do not see yet.
 type List struct {
 	segments []Segment // by base offset
 	offsets  Offsets
@@ -93,7 +93,7 @@ func (l *List) Start() int64 { return l.offsets.Start }
 // Next returns the offset of the next record that is written.
 func (l *List) Next() int64 { return l.offsets.Next }
 
-// Bounds returns the offsets that readers see.
+// Bounds returns the offsets that consumers see.
 func (l *List) Bounds() backend.Bounds { return l.offsets.Bounds() }
 
 // Status returns the offsets and the last segment.
@@ -131,7 +131,7 @@ func (l *List) Roll(next Segment) {
 	l.segments = append(l.segments, next)
 }
 
-// Append adds a batch to the last segment, and returns that segment's new extent. Readers do not see
+// Append adds a batch to the last segment, and returns that segment's new extent. Consumers do not see
 // the batch until Show.
 func (l *List) Append(b *record.Batch, now int64) schema.Extent {
 	g := l.last()
@@ -153,7 +153,7 @@ func (l *List) Backdate() []Segment {
 	return slices.Clone(l.segments)
 }
 
-// Show lets readers see a file's bytes from a position up to the end of an extent, and reports whether
+// Show lets consumers see a file's bytes from a position up to the end of an extent, and reports whether
 // they do now. A part that follows bytes that are still hidden waits for them. Such parts must arrive
 // in the order of their positions.
 func (l *List) Show(f *File, from int64, to schema.Extent) (shown bool) {
@@ -267,7 +267,7 @@ func (l *List) CachePosition(f *File, offset, pos int64) {
 	l.cursors.add(cursor{f, offset, pos})
 }
 
-// Checkpoint returns up to where the log is known to be valid, which is never more than readers see.
+// Checkpoint returns up to where the log is known to be valid, which is never more than consumers see.
 // synced says that all of that is on disk. It also returns the segments that have something to save.
 func (l *List) Checkpoint(synced bool) (c schema.Checkpoint, unsaved []Segment) {
 	c = schema.Checkpoint{
