@@ -14,7 +14,7 @@ import (
 )
 
 // maxEvidence bounds the consumers, the groups and their partitions that are remembered. Forgetting
-// one can cost another refusal.
+// one can cost another refusal. Forgetting a partition also hides an overlap with its last offset (see settleOverlap).
 const maxEvidence = 1 << 16
 
 // The keys are hashes, because the IDs in them can have 32 KiB each.

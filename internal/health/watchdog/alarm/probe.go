@@ -35,7 +35,7 @@ const (
 	Timed
 )
 
-// Probed is the event that a probe has ended. Its result and its duration count separately.
+// Probed is the event that a probe has ended. Both its result and its duration count.
 func (a *Alarm) Probed(now, began Ticks, r Result) {
 	a.advance(now)
 	slow := now-began >= Slow

@@ -35,7 +35,8 @@
 //     holds back all commits. The exception is a topic that the source has deleted, recreated or lost the end of,
 //     because its mirror can never catch up. The same rule delays checkpoints, the records in which an application
 //     such as Kafka Connect stores how far it has come.
-//  4. A run judges nothing. It adds what it knows to a snapshot, and package assess returns the verdict on that.
+//  4. A run does not judge whether a switch is safe. It adds what it knows to a snapshot, and package assess
+//     returns the verdict on that.
 //  5. A source that was restored from a backup has outdated access and commits. The sign of that is a lost tail: copied
 //     records that the source no longer has. So before a run with mirrors changes access, or moves back or removes a
 //     commit, it checks the source for a lost tail. If it finds one, the change waits until an operator accepts the

@@ -22,7 +22,7 @@ const (
 )
 
 // await returns nil once the owner has released the lease, has disconnected, or has been silent until its lease
-// expired. It returns *OwnedError if the owner writes.
+// expired. It returns *OwnedError if an owner that is still connected writes, and errMoved if the topic is sealed.
 func (a *acquirer) await(ctx context.Context, l *topicLog) error {
 	s := l.state
 	start := time.Now()

@@ -51,7 +51,7 @@ func (j *Journal) confirmByWriting(ctx context.Context) error {
 // Confirmed reports whether Current would return nil at once. It is for a timed lease.
 func (j *Journal) Confirmed() bool { return j.holder.held.Confirmed() && j.Err() == nil }
 
-// Awaitable reports whether Current would return nil or wait for a renewal. It is for a timed lease.
+// Awaitable reports whether Current would return nil without a write, or wait for a renewal. It is for a timed lease.
 func (j *Journal) Awaitable() bool { return j.holder.held.Awaitable() && j.Err() == nil }
 
 // Lapsed is for health checks, and sends no request. It returns an error if the lease has run out, and the write that

@@ -12,7 +12,8 @@ package journal
 // The times count from the owner's last record. The grace applies only if the owner seems dead (grace.go).
 //
 // The mode itself is not stored, and gateways in different modes can meet, as after a change of configuration. A
-// gateway therefore waits for as long as the owner's stored lease demands, whatever its own mode is.
+// gateway therefore waits for as long as the owner's stored lease demands, whatever its own mode is. An untimed
+// lease stores no duration, so the gateway waits for its own TTL.
 type LeaseMode int
 
 const (
