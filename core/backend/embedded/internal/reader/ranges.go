@@ -69,10 +69,8 @@ func (r Reader) Range(req rangelog.Request) (_ rangelog.Batches, ok bool) {
 func checkBatches(at segment.Position, file volume.File, req rangelog.Request, checkCRC bool) (b rangelog.Batches, size int64) {
 	block := blocks.Get().(*[blockSize]byte)
 	defer blocks.Put(block)
+	// The reader fills buf at each read. It stays small until a CRC is checked, because the first batch may not fit.
 	buf := block[:rangelog.HeadSize]
-	if checkCRC {
-		buf = block[:]
-	}
 	maxBytes := int64(req.MaxBytes)
 	in := segment.NewBatchReaderWith(file, min(at.VisibleSize, at.Pos+maxBytes+record.HeaderSize), &buf)
 	for batches := int64(1); at.Pos+size < at.VisibleSize; batches++ {
@@ -99,10 +97,12 @@ func checkBatches(at segment.Position, file volume.File, req rangelog.Request, c
 		if req.Outline {
 			b.Outline = rangelog.AppendOutline(b.Outline, head, h.Size)
 		}
-		if checkCRC && in.CheckCRC(pos, pos+h.Size) != nil {
-			return b, 0
-		}
-		if !checkCRC && size < (batches-smallBatches)*minRangeBatch {
+		if checkCRC {
+			buf = block[:]
+			if in.CheckCRC(pos, pos+h.Size) != nil {
+				return b, 0
+			}
+		} else if size < (batches-smallBatches)*minRangeBatch {
 			return b, 0
 		}
 	}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/backend/embedded/internal/segment"
+	"github.com/iggykafka/gateway/core/backend/embedded/internal/volume"
 	"github.com/iggykafka/gateway/core/record"
 	"github.com/iggykafka/gateway/core/record/recordtest"
 	"github.com/iggykafka/gateway/internal/filerange/rangelog"
@@ -90,6 +91,39 @@ func TestRangeOfOldBatchesHasValidCRCs(t *testing.T) {
 		f.write(f.segments[0].Name, content)
 		require.Equal(t, want, f.rangeSize(10, 4<<20), "damage at byte %d", damaged)
 	}
+}
+
+// countingFile counts the reads of a file, and their bytes.
+type countingFile struct {
+	volume.File
+	reads, bytes int
+}
+
+func (f *countingFile) ReadAt(p []byte, pos int64) (int, error) {
+	f.reads++
+	f.bytes += len(p)
+	return f.File.ReadAt(p, pos)
+}
+
+// Once a response is nearly full, each further partition of the request is asked for less than its first batch.
+func TestBlocksAreReadOnlyIfTheFirstBatchFits(t *testing.T) {
+	const size = 2 * blockSize
+	f, _ := newRanges(t, size)
+	at, _, err := f.seek(10)
+	require.NoError(t, err)
+	file, err := f.Cache.ForReading(at.File)
+	require.NoError(t, err)
+	defer file.Release()
+
+	counted := &countingFile{File: file}
+	_, got := checkBatches(at, counted, rangelog.Request{Offset: 10, MaxBytes: size - 1}, true)
+	require.Zero(t, got)
+	require.Equal(t, rangelog.HeadSize, counted.bytes)
+
+	counted = &countingFile{File: file}
+	_, got = checkBatches(at, counted, rangelog.Request{Offset: 10, MaxBytes: size}, true)
+	require.EqualValues(t, size, got)
+	require.Equal(t, 3, counted.reads, "the head and two blocks")
 }
 
 // Compaction has removed the batch's last record. A client that asks for that offset needs a gap marker.
