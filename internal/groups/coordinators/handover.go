@@ -15,8 +15,8 @@ import (
 // the previous run saved its groups. This file keeps the entries in the store that tell what that run did:
 //
 //   - A run that persists groups creates format.GroupsSavedSince if it is missing. The value is the time of that
-//     switch, which is called the handover.
-//   - A run that does not persist groups replaces that entry with format.GroupsOnceSaved.
+//     switch, which is called the handover. The same write creates format.GroupsOnceSaved.
+//   - A run that does not persist groups deletes the first entry, and leaves the second.
 //
 // Unless a run finds format.GroupsSavedSince, consumers may have lost their membership. That has three effects:
 //
@@ -85,7 +85,8 @@ func (e *historyEntries) recordHandover(ctx context.Context) error {
 		return nil
 	}
 	ms := strconv.AppendInt(nil, h.savedSince.UnixMilli(), 10)
-	err := e.entries.ChangeEntries(ctx, format.KindOffsetsRetention, map[string][]byte{format.GroupsSavedSince: ms})
+	changes := map[string][]byte{format.GroupsSavedSince: ms, format.GroupsOnceSaved: []byte("true")}
+	err := e.entries.ChangeEntries(ctx, format.KindOffsetsRetention, changes)
 	e.recorded.Store(err == nil)
 	return err
 }
