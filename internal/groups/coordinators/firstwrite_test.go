@@ -34,7 +34,7 @@ func TestGroupsAreLoadedOnceTheFirstWriteHasEnded(t *testing.T) {
 		store   stalling
 		entries int
 	}{
-		"a slow store":       {stalling{errs: []error{backend.ErrOutcomeUnknown, backend.ErrUnavailable, backend.ErrUnavailable}}, 1},
+		"a slow store":       {stalling{errs: []error{backend.ErrOutcomeUnknown, backend.ErrUnavailable, backend.ErrUnavailable}}, 2},
 		"a full disk":        {stalling{errs: []error{backend.ErrStorage}}, 0},
 		"a store that hangs": {stalling{errs: []error{backend.ErrUnavailable}, forever: true}, 0},
 	} {

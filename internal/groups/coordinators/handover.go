@@ -77,7 +77,7 @@ func (e *historyEntries) read(ctx context.Context) (history, error) {
 	return *e.found.Load(), nil
 }
 
-// recordHandover writes format.GroupsSavedSince, unless the store has it with a value that can be parsed. Call it only
+// recordHandover writes both entries, unless the store has the first with a value that can be parsed. Call it only
 // after read has succeeded.
 func (e *historyEntries) recordHandover(ctx context.Context) error {
 	h := e.found.Load()
@@ -91,8 +91,8 @@ func (e *historyEntries) recordHandover(ctx context.Context) error {
 	return err
 }
 
-// recordUnsavedRun replaces format.GroupsSavedSince with format.GroupsOnceSaved. It writes nothing if the store lacks
-// the former.
+// recordUnsavedRun deletes format.GroupsSavedSince, and creates format.GroupsOnceSaved, which an old store can lack. It
+// writes nothing if the store lacks the former.
 func recordUnsavedRun(ctx context.Context, entries backend.Entries) error {
 	stored, err := entries.Entries(ctx, format.KindOffsetsRetention)
 	if stored[format.GroupsSavedSince] == nil {

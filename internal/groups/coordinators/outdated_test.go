@@ -49,6 +49,15 @@ func TestGroupsThatTheMemoryCoordinatorHasOutdatedAreDropped(t *testing.T) {
 	})
 }
 
+// The memory coordinator of 1.0.0-rc.9 only deletes "start".
+func TestGroupsAreDroppedAfterAnEarlierReleaseHasRunWithoutSavingThem(t *testing.T) {
+	s := newStore(t)
+	s.load()
+	s.save(map[string]string{"g": "\x01members"})
+	require.NoError(t, s.ChangeEntries(t.Context(), format.KindOffsetsRetention, map[string][]byte{"start": nil}))
+	require.Empty(t, s.load()["g"])
+}
+
 // Releases before 1.0.0-rc.9 wrote "start" late or never, and did not write "saved".
 func TestGroupsAreDroppedOnlyIfTheEntriesProveThemOutdated(t *testing.T) {
 	for _, c := range []struct {
