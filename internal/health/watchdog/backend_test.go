@@ -143,7 +143,9 @@ func TestCallsThatProveNothing(t *testing.T) {
 		s.expect()
 	})
 	for name, succeed := range map[string]func(scene){
-		"a range": func(s scene) { fastpath.Of(s.watched).Ranges(s.t.Context(), rangelog.Request{Partition: partition, Offset: 5, MaxBytes: 1}) },
+		"a range": func(s scene) {
+			fastpath.Of(s.watched).Ranges(s.t.Context(), rangelog.Request{Partition: partition, Offset: 5, MaxBytes: 1})
+		},
 		"records": func(s scene) {
 			_, _, _ = s.Read(s.t.Context(), backend.Read{Partition: partition, Offset: 5, MaxBytes: 1})
 		},
