@@ -18,6 +18,7 @@ import (
 func TestFormatRows(t *testing.T) {
 	d := comparison{options: defaults()}
 	d.partition, d.bytes, d.evict, d.duration = 4, 256<<10, 1, 10*time.Millisecond
+	d.backlog, d.age = 256<<10, 0
 	on := &target{name: embeddedName, data: t.TempDir()}
 	on.addr = gatewaytest.Start(t, gatewaytest.Config(func(c *app.Config) { c.Storage.Backend, c.Storage.Dir = "embedded", on.data }))
 	got := map[string]float64{}
@@ -26,7 +27,7 @@ func TestFormatRows(t *testing.T) {
 	for _, row := range rows {
 		require.NoError(t, row.run(d, t.Context(), on, func(figure, _ string, v float64) { got[figure] = v }), row.name)
 	}
-	for _, figure := range []string{"produce zstd 1 MB", "read uncached zstd 1 MB", "produce zstd 16 KiB", "produce 100 B acks=all", "transaction p50"} {
+	for _, figure := range []string{"produce zstd 1 MB", "read uncached zstd 1 MB", "produce zstd 16 KiB", "produce 100 B acks=all", usualBacklog.name, "transaction p50"} {
 		require.Positive(t, got[figure], figure)
 	}
 	require.InDelta(t, 0.2, got["disk for zstd 1 MB"], 0.15, "the records are stored compressed")
