@@ -73,7 +73,7 @@ func forEachStaticProtocol(t *testing.T, test func(*testing.T, staticProtocol)) 
 	}
 }
 
-func TestStrangerRemovesUnconfirmedMembers(t *testing.T) {
+func TestUnknownMemberRemovesUnconfirmedMembers(t *testing.T) {
 	forEachStaticProtocol(t, func(t *testing.T, send staticProtocol) {
 		ledger, _ := saveMember(t, send)
 		c := startOn(t, doubtfulLedger{ledger})
@@ -90,7 +90,7 @@ func TestStrangerRemovesUnconfirmedMembers(t *testing.T) {
 	})
 }
 
-func TestConfirmedMemberFencesAStranger(t *testing.T) {
+func TestConfirmedMemberFencesAnUnknownOne(t *testing.T) {
 	forEachStaticProtocol(t, func(t *testing.T, send staticProtocol) {
 		ledger, saved := saveMember(t, send)
 		c := startOn(t, doubtfulLedger{ledger})
@@ -100,7 +100,7 @@ func TestConfirmedMemberFencesAStranger(t *testing.T) {
 	})
 }
 
-func TestMemberOfATrustedGroupFencesAStranger(t *testing.T) {
+func TestMemberOfATrustedGroupFencesAnUnknownOne(t *testing.T) {
 	forEachStaticProtocol(t, func(t *testing.T, send staticProtocol) {
 		ledger, saved := saveMember(t, send)
 		c := startOn(t, ledger)

@@ -8,8 +8,8 @@ package host
 // The members that are restored from such a store are therefore "unconfirmed", and the clients' requests decide:
 //
 //   - A request that names an unconfirmed member confirms it. It is an ordinary member from then on.
-//   - A request from a "stranger", which claims to be a member but is not in the group, shows that the saved group is
-//     outdated. The sessions of the members that are still unconfirmed end before that request is handled. The stranger
+//   - A request from an unknown member, which claims to be in the group but is not, shows that the saved group is
+//     outdated. The sessions of the members that are still unconfirmed end before that request is handled. Its sender
 //     thus gets UNKNOWN_MEMBER_ID, and joins again without waiting for them.
 //
 // A client that joins as a new member proves nothing. Without any request, unconfirmed members time out as others do.
@@ -40,8 +40,7 @@ func (c *Host) settleUnconfirmed(group, sender string) {
 	if e == nil {
 		return
 	}
-	isStranger := !e.unconfirmed[sender] && !e.machine.HasMember(sender)
-	if !isStranger {
+	if e.unconfirmed[sender] || e.machine.HasMember(sender) {
 		delete(e.unconfirmed, sender)
 		e.mu.Unlock()
 		return
