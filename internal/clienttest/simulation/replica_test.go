@@ -102,6 +102,7 @@ func newReplicaScene(t *testing.T, seed uint64) *replicaScene {
 		Configure: func(c *app.Config) {
 			c.Groups.Coordinator, c.Storage.Dir, c.Storage.Compaction.Interval = "durable", "/data", 5*time.Second
 			c.Authorization.Authorizer, c.Authorization.AllowIfNoACL = "acls", true
+			c.Storage.Sync = seed%5 == 0 // in these seeds, a power failure takes nothing
 		},
 	})
 	s.log = s.Log.Named("simulator").Sugar()
@@ -117,7 +118,8 @@ func newReplicaScene(t *testing.T, seed uint64) *replicaScene {
 	if seed%4 == 1 { // each compaction syncs the commits, so that a power failure takes only the last few
 		s.replica.Config.Storage.Compaction.Interval = time.Hour
 	}
-	s.log.Infof("seed %d: the replica's backend is %s; it runs inside the gateway: %t", seed, s.replica.Config.Storage.Backend, s.inside)
+	s.log.Infof("seed %d: the replica's backend is %s; it runs inside the gateway: %t; both sides sync: %t",
+		seed, s.replica.Config.Storage.Backend, s.inside, s.source.Config.Storage.Sync)
 	s.applications, s.judge = &sourceApplications{replicaScene: s}, newReplicaJudge(t, s.source, s.replica, s.inside)
 	s.monitor = &http.Client{Transport: &http.Transport{DialContext: s.Clients.DialContext, DisableCompression: true}}
 	t.Cleanup(func() {

@@ -101,7 +101,9 @@ func newRewriteScene(t *testing.T, seed uint64) *rewriteScene {
 	spec := sim.Spec{
 		Mode: p.Mode, Gateways: p.Gateways, Iggy: p.Iggy, Format: p.Format, Cluster: p.Cluster, Seed: seed, Latency: p.Latency, Jitter: p.Jitter, Log: os.Stdout,
 		Configure: func(c *app.Config) {
-			if p.configure(c); p.Sync {
+			p.configure(c)
+			c.Iggy.Durability = "write"
+			if p.Sync {
 				c.Iggy.Durability = "fsync"
 			}
 		},
