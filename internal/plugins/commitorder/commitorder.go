@@ -17,7 +17,7 @@
 // Say that a plugin holds a lock while it passes a commit on, releases it, and takes it again before it returns. The second
 // commit may get the lock in between, and then waits for the first one, which waits for the lock. From outside, that
 // looks like a slow plugin. So the wait has a timeout, after which the commits in flight no longer wait for each other in
-// the plugin. The plugin then gets one commit at a time for serialPeriod.
+// the plugin. The plugin then gets one commit at a time for a period, which grows if the stalls repeat (see serialPeriod).
 //
 // Those commits are stored, so the plugin gets their true results. Only if a decorator also writes a second time do they
 // fail, because that write may have replaced them.
@@ -48,8 +48,6 @@ const (
 	// lockTimeout replaces stallTimeout if the plugin passed the next commit on only after the previous one had its
 	// result. A plugin that holds a mutex during the call always does that, and others rarely do.
 	lockTimeout = 5 * time.Second
-	// serialPeriod is how long a plugin gets one commit of a connection at a time after such a stall.
-	serialPeriod = time.Minute
 )
 
 var errOverwritten = fmt.Errorf("%w: a plugin has stalled, and may have replaced this commit with an earlier one", backend.ErrUnavailable)
@@ -58,9 +56,9 @@ var errOverwritten = fmt.Errorf("%w: a plugin has stalled, and may have replaced
 type Order struct {
 	log *zap.Logger
 
-	mu          sync.Mutex
-	last        map[requests.Connection]*place // only for connections with a commit in flight
-	serialUntil time.Time
+	mu     sync.Mutex
+	last   map[requests.Connection]*place // only for connections with a commit in flight
+	serial serialPeriod
 }
 
 // New returns an Order that reports stalls to log.
@@ -95,7 +93,7 @@ func (o *Order) Enter(ctx context.Context) *Commit {
 	c := &Commit{order: o, connection: requests.ConnectionOf(ctx)}
 	o.mu.Lock()
 	last := o.last[c.connection]
-	serial := time.Now().Before(o.serialUntil)
+	serial := o.serial.covers(time.Now())
 	o.mu.Unlock()
 	// If the last commit has its result, there is no sync to share. And a client that never pauses would pass the flags
 	// of a flight on to all its commits.
@@ -153,11 +151,11 @@ func (o *Order) await(p *place, timeout time.Duration) bool {
 	case <-timer.C:
 	}
 	p.stalled.Store(true)
-	o.log.Warn("a plugin has not returned from a commit of offsets; it gets one commit of a connection at a time for a while",
-		zap.Duration("waited", timeout), zap.Duration("period", serialPeriod))
 	o.mu.Lock()
-	defer o.mu.Unlock()
-	o.serialUntil = time.Now().Add(serialPeriod)
+	period := o.serial.stalled(time.Now())
+	o.mu.Unlock()
+	o.log.Warn("a plugin has not returned from a commit of offsets; it gets one commit of a connection at a time for a while",
+		zap.Duration("waited", timeout), zap.Duration("period", period))
 	return false
 }
 

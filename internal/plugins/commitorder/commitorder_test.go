@@ -276,22 +276,33 @@ func TestDecoratorMayCallItself(t *testing.T) {
 	})
 }
 
+// lockingTwice holds a lock during each call, and takes it again afterwards.
+func lockingTwice(next commitFunc) commitFunc {
+	locked := locking(func(ctx context.Context, offset int64) error {
+		if offset < 0 {
+			return nil
+		}
+		return next(ctx, offset)
+	})
+	return func(ctx context.Context, offset int64) error {
+		return errors.Join(locked(ctx, offset), locked(ctx, -1))
+	}
+}
+
 func TestPluginThatLocksTwiceDoesNotHang(t *testing.T) {
 	run(t, 1, func(s *scene) {
-		commit := s.decorate(s.store, func(next commitFunc) commitFunc {
-			locked := locking(func(ctx context.Context, offset int64) error {
-				if offset < 0 {
-					return nil
-				}
-				return next(ctx, offset)
-			})
-			return func(ctx context.Context, offset int64) error {
-				return errors.Join(locked(ctx, offset), locked(ctx, -1))
-			}
-		})
-		require.NoError(s.t, errors.Join(s.pipeline(10, commit)...))
+		require.NoError(s.t, errors.Join(s.pipeline(10, s.decorate(s.store, lockingTwice))...))
 		require.Equal(s.t, []int64{0, 1, 2, 3, 4, 5, 6, 7, 8, 9}, s.written)
 		require.Equal(s.t, 1, s.stalls.FilterField(zap.Duration("waited", lockTimeout)).Len())
+	})
+}
+
+func TestPluginThatLocksTwiceStallsLessAndLessOften(t *testing.T) {
+	run(t, 1, func(s *scene) {
+		const commitsInAnHour = 3600 // each has a sync of its own
+		require.NoError(s.t, errors.Join(s.pipeline(commitsInAnHour, s.decorate(s.store, lockingTwice))...))
+		require.IsIncreasing(s.t, s.written)
+		require.Equal(s.t, 4, s.stalls.Len(), "at the start, and after 1, 4 and 16 more minutes")
 	})
 }
 
