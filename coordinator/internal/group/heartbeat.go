@@ -56,7 +56,9 @@ func (g *Group) checkCommit(now time.Time, r coordinator.HeartbeatRequest) coord
 		}
 		return coordinator.UnknownMemberID
 	}
-	if r.Generation < 0 && r.MemberID == "" && r.InstanceID == nil {
+	// A sender without a member ID has not been replaced, so it is not fenced. After its session has timed out,
+	// librdkafka commits with only its instance ID, and Kafka's FENCED_INSTANCE_ID stops that consumer for good.
+	if r.MemberID == "" {
 		return coordinator.UnknownMemberID
 	}
 	m, code := g.checkMember(r.MemberID, r.InstanceID)
