@@ -63,6 +63,7 @@ type commitQueue struct {
 	bytes    int64       // of waiting
 	watchdog *time.Timer // between watch and unwatch
 	stalled  bool        // the watchdog has fired
+	warned   bool        // the log has reported a stall, but not yet the recovery
 	refusal  error       // the server's latest error since watch, or nil
 	ended    error       // why commits are rejected for good
 }
@@ -173,7 +174,7 @@ func (q *commitQueue) watch(timeout time.Duration) {
 		q.mu.Lock()
 		defer q.mu.Unlock()
 		if q.watchdog == watchdog {
-			q.stalled = true
+			q.stalled, q.warned = true, true
 			q.log.Warn("a journal write is waiting for the Iggy server; commits and other metadata changes are rejected until it completes",
 				zap.String("stream", q.stream), zap.Error(q.refusal))
 			q.refuseWaiting(q.stallError())
@@ -189,11 +190,19 @@ func (q *commitQueue) unwatch() {
 	if q.watchdog != nil {
 		q.watchdog.Stop()
 	}
-	if q.stalled {
-		q.log.Info("the journal accepts metadata changes again", zap.String("stream", q.stream))
-	}
 	q.watchdog, q.stalled = nil, false
 	q.refusal = nil
+}
+
+// noteStored reports the recovery from a stall. Only a stored write shows that, because a stall also ends when its
+// write fails.
+func (q *commitQueue) noteStored() {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if q.warned && q.ended == nil {
+		q.log.Info("the journal accepts metadata changes again", zap.String("stream", q.stream))
+	}
+	q.warned = false
 }
 
 // stall returns the error with which a stalled queue rejects commits, or nil.

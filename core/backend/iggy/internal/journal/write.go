@@ -118,6 +118,9 @@ func (j *Journal) endWrite(err error) {
 			c.answer(unavailable(err))
 		}
 	}
+	if err == nil {
+		j.queue.noteStored()
+	}
 	if w.postpones {
 		j.compactAfter = time.Now().Add(retryAfter)
 	}
