@@ -1,6 +1,6 @@
 # From the root of the repository: docker build -f deploy/Dockerfile -t kafka-gateway .
 # Only BuildKit sets BUILDPLATFORM.
-FROM --platform=${BUILDPLATFORM:-linux} golang:1.26 AS build
+FROM --platform=${BUILDPLATFORM:-linux} golang:1.27 AS build
 WORKDIR /src
 COPY go.mod go.sum ./
 RUN go mod download

@@ -25,7 +25,7 @@ pending=$(comm -23 <(sort <<<"$packages") <(sort -u "$passed"))
 [ -n "$pending" ] || exit 0
 
 # shellcheck disable=SC2046 # one argument for each directory
-"$go" run github.com/securego/gosec/v2/cmd/gosec@v2.30.0 -quiet -nosec-require-rules -nosec-require-justification -exclude=G104,G304 \
+"$go" run github.com/securego/gosec/v2/cmd/gosec@v2.31.0 -quiet -nosec-require-rules -nosec-require-justification -exclude=G104,G304 \
 	-exclude-rules='core/(record|backend|telemetry|topicconfig)/.*:G115;coordinator/.*:G115;internal/(transactions/host|storage/(offsetfile|watch))/.*:G115;(app|admin)/.*:G115' \
 	$(cut -d ' ' -f 2 <<<"$pending")
 echo "$pending" >>"$passed"

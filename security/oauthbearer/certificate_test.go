@@ -16,7 +16,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-func TestCertificateParametersAreIgnored(t *testing.T) {
+func TestCertificateParametersAndKeyOpsAreIgnored(t *testing.T) {
 	t.Parallel()
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	require.NoError(t, err)
@@ -39,14 +39,16 @@ func TestCertificateParametersAreIgnored(t *testing.T) {
 		"truncated certificate":  chain(der[:20]),
 		"not base64":             `"x5c":["-----BEGIN CERTIFICATE-----"]`,
 		"wrong JSON types":       `"x5c":"text","x5t":1`,
+		"key_ops against use":    `"use":"sig","key_ops":["verify","encrypt"]`,
+		"repeated key_ops":       `"key_ops":["verify","verify"]`,
 		"relative x5u":           `"x5u":"certificate.pem"`,
 	} {
 		// The malformed first entry must not spoil the set.
 		keys, err := parseSet(fmt.Appendf(nil, `{"keys":[{"kty":1},{"kty":"EC","crv":"P-256","kid":"one","x":%q,"y":%q,%s}]}`,
-			jwk.Marshal().X, jwk.Marshal().Y, parameters))
+			jwk.MarshalPublic().X, jwk.MarshalPublic().Y, parameters))
 		require.NoError(t, err, name)
 		require.Len(t, keys, 1, name)
-		require.Equal(t, "one", keys[0].Marshal().KID, name)
+		require.Equal(t, "one", keys[0].MarshalPublic().KID, name)
 		require.True(t, key.PublicKey.Equal(keys[0].Key()), name)
 	}
 }

@@ -2,7 +2,6 @@ package oauthbearer
 
 import (
 	"context"
-	"crypto"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -39,20 +38,20 @@ var errKey = fmt.Errorf("%w: the token's signing key is not in the JWKS", jwkset
 
 // Keys holds the public keys with which token signatures are verified. They come from a JSON Web
 // Key Set (JWKS, RFC 7517) in a file or at a URL, which is reloaded periodically. It is safe for
-// concurrent use, and implements jwkset.Storage for key lookups.
+// concurrent use.
 type Keys struct {
-	jwkset.Storage
 	source   source
 	location string // the file or redacted URL, for messages
 	refresh  time.Duration
 	log      *zap.Logger
 
-	loading  *semaphore.Weighted   // held during a load; guards loadedAt and parseErr
-	loadedAt time.Time             // when the last load ended
-	parseErr error                 // why the last content was not a valid key set
-	failure  atomic.Pointer[error] // why the last load failed, or nil
-	loads    atomic.Uint64         // how often the keys were replaced
-	watcher  *tasks.Group          // runs the background reloads
+	loading  *semaphore.Weighted          // held during a load; guards loadedAt and parseErr
+	loadedAt time.Time                    // when the last load ended
+	parseErr error                        // why the last content was not a valid key set
+	failure  atomic.Pointer[error]        // why the last load failed, or nil
+	current  atomic.Pointer[[]jwkset.JWK] // never modified, only replaced
+	loads    atomic.Uint64                // how often the keys were replaced
+	watcher  *tasks.Group                 // runs the background reloads
 }
 
 // source is a file or URL that provides a key set.
@@ -66,9 +65,10 @@ type source interface {
 // NewKeys returns the key set that a configuration names. Start loads it.
 func NewKeys(c Config, log *zap.Logger) *Keys {
 	k := &Keys{
-		Storage: jwkset.NewMemoryStorage(), loading: semaphore.NewWeighted(1),
+		loading: semaphore.NewWeighted(1),
 		refresh: c.JWKSRefresh, log: log.Named("oauthbearer"), watcher: tasks.New(),
 	}
+	k.current.Store(new([]jwkset.JWK))
 	if u, isURL := c.url(); isURL {
 		k.source, k.location = &remote{u, c.JWKSCA, c.JWKSTokenFile}, u.Redacted()
 	} else {
@@ -172,22 +172,29 @@ func (k *Keys) sleep(ctx context.Context, pause time.Duration) error {
 	return backoff.Sleep(ctx, min(pause, minReloadInterval))
 }
 
-func (k *Keys) empty() bool {
-	all, err := k.KeyReadAll(context.Background())
-	return err != nil || len(all) == 0
+// all returns the loaded keys. The caller must not modify them.
+func (k *Keys) all() []jwkset.JWK { return *k.current.Load() }
+
+func (k *Keys) empty() bool { return len(k.all()) == 0 }
+
+// find returns the first loaded key with an ID.
+func (k *Keys) find(id string) (jwkset.JWK, error) {
+	for _, key := range k.all() {
+		if key.MarshalPublic().KID == id {
+			return key, nil
+		}
+	}
+	return jwkset.JWK{}, errKey
 }
 
 // KeyRead returns a key by its ID. An unknown ID triggers a reload, because the
 // key may be new.
 func (k *Keys) KeyRead(ctx context.Context, id string) (jwkset.JWK, error) {
-	if key, err := k.Storage.KeyRead(ctx, id); err == nil {
+	if key, err := k.find(id); err == nil {
 		return key, nil
 	}
 	k.reloadIfDue(ctx)
-	if key, err := k.Storage.KeyRead(ctx, id); err == nil {
-		return key, nil
-	}
-	return jwkset.JWK{}, errKey
+	return k.find(id)
 }
 
 // reloadIfDue reloads the set, unless that was done within minReloadInterval.
@@ -266,8 +273,9 @@ func (k *Keys) loadLocked(ctx context.Context) (err error) {
 		k.parseErr = fmt.Errorf("%s %w", k.location, err)
 		return k.parseErr
 	}
-	defer k.loads.Add(1)
-	return k.KeyReplaceAll(ctx, keys)
+	k.current.Store(&keys)
+	k.loads.Add(1)
+	return nil
 }
 
 // parseSet returns the public keys of a key set. It skips keys of unknown types
@@ -319,14 +327,8 @@ func parseKey(raw json.RawMessage) (jwkset.JWK, bool) {
 	for _, number := range []*string{&entry.N, &entry.E, &entry.X, &entry.Y} {
 		*number = toBase64URL.Replace(*number)
 	}
-	// With empty options, jwkset discards private key material.
-	key, err := jwkset.NewJWKFromMarshal(entry.JWKMarshal, jwkset.JWKMarshalOptions{}, jwkset.JWKValidateOptions{})
-	if err != nil {
-		return jwkset.JWK{}, false
-	}
-	switch key.Key().(type) {
-	case []byte, crypto.Signer:
-		return jwkset.JWK{}, false
-	}
-	return key, true
+	// Without the option Private, jwkset discards private key material and refuses a symmetric key. Verification does
+	// not read "key_ops", so a mistake there must not cost the key.
+	key, err := jwkset.NewJWKFromMarshal(entry.JWKMarshal, jwkset.JWKReadOptions{Validate: jwkset.JWKValidateOptions{SkipKeyOps: true}})
+	return key, err == nil
 }

@@ -53,7 +53,7 @@ func newIssuer(t testing.TB, id string, alg jwt.SigningMethod) issuer {
 	require.NoError(t, err)
 	jwk, err := jwkset.NewJWKFromKey(key.Public(), jwkset.JWKOptions{Metadata: jwkset.JWKMetadataOptions{KID: id, USE: jwkset.UseSig}})
 	require.NoError(t, err)
-	return issuer{key, jwk.Marshal(), alg, id}
+	return issuer{key, jwk.MarshalPublic(), alg, id}
 }
 
 // token signs claims, and adds an expiry and an issue time if they are missing.
@@ -229,9 +229,9 @@ func TestRefusalNamesAnAlgorithmThatIsNotListed(t *testing.T) {
 	for want, token := range map[string]string{
 		"RS512 is not in sasl.oauthbearer.algorithms (RS256, ES256)": unsigned(t, jwt.SigningMethodRS512, mine.key),
 		"PS256 is not in sasl.oauthbearer.algorithms (RS256, ES256)": unsigned(t, jwt.SigningMethodPS256, mine.key),
-		"HS256 is not supported":                                     unsigned(t, jwt.SigningMethodHS256, []byte("secret")),
-		"none is not supported":                                      unsigned(t, jwt.SigningMethodNone, jwt.UnsafeAllowNoneSignatureType),
-		"signature is invalid":                                       other.token(t, jwt.MapClaims{"sub": "alice"}),
+		"HS256 is not supported": unsigned(t, jwt.SigningMethodHS256, []byte("secret")),
+		"none is not supported":  unsigned(t, jwt.SigningMethodNone, jwt.UnsafeAllowNoneSignatureType),
+		"signature is invalid":   other.token(t, jwt.MapClaims{"sub": "alice"}),
 	} {
 		_, err := login(t, m, message(token))
 		var why *sasl.Refused

@@ -155,10 +155,9 @@ func (t *Tokens) keysFor(ctx context.Context, token *jwt.Token) (set jwt.Verific
 			return set, err
 		}
 	}
-	all, err := t.keys.KeyReadAll(ctx)
 	// Keep the keys whose ID, use and algorithm fit the token. An absent use or algorithm fits any.
-	for _, key := range all {
-		k := key.Marshal()
+	for _, key := range t.keys.all() {
+		k := key.MarshalPublic()
 		idFits := !hasKeyID || k.KID == id
 		useFits := k.USE == "" || k.USE == jwkset.UseSig
 		algorithmFits := k.ALG == "" || k.ALG.String() == token.Method.Alg()
@@ -166,7 +165,7 @@ func (t *Tokens) keysFor(ctx context.Context, token *jwt.Token) (set jwt.Verific
 			set.Keys = append(set.Keys, key.Key())
 		}
 	}
-	return set, err
+	return set, nil
 }
 
 // scopes parses a scope claim: a space-separated string or a list of strings.

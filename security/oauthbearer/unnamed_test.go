@@ -25,7 +25,7 @@ func newIssuerKey(t *testing.T, id string) (set []byte, token string) {
 	require.NoError(t, err)
 	jwk, err := jwkset.NewJWKFromKey(key.Public(), jwkset.JWKOptions{Metadata: jwkset.JWKMetadataOptions{KID: id}})
 	require.NoError(t, err)
-	set, err = json.Marshal(jwkset.JWKSMarshal{Keys: []jwkset.JWKMarshal{jwk.Marshal()}})
+	set, err = json.Marshal(jwkset.JWKSMarshal{Keys: []jwkset.JWKMarshal{jwk.MarshalPublic()}})
 	require.NoError(t, err)
 	unsigned := jwt.NewWithClaims(jwt.SigningMethodES256, jwt.MapClaims{
 		"sub": "alice", "iat": time.Now().Unix(), "exp": time.Now().Add(time.Hour).Unix(),

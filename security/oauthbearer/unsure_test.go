@@ -27,7 +27,7 @@ func TestWhileTheSetCannotBeRead(t *testing.T) {
 	require.NoError(t, err)
 	jwk, err := jwkset.NewJWKFromKey(key.Public(), jwkset.JWKOptions{Metadata: jwkset.JWKMetadataOptions{KID: "one"}})
 	require.NoError(t, err)
-	one, err := json.Marshal(jwkset.JWKSMarshal{Keys: []jwkset.JWKMarshal{jwk.Marshal()}})
+	one, err := json.Marshal(jwkset.JWKSMarshal{Keys: []jwkset.JWKMarshal{jwk.MarshalPublic()}})
 	require.NoError(t, err)
 	synctest.Test(t, func(t *testing.T) {
 		s := script(answer{err: errors.New("no line")})

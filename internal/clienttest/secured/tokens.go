@@ -40,7 +40,7 @@ func newIssuer(t testing.TB, folder string) *issuer {
 	require.NoError(t, err)
 	public, err := jwkset.NewJWKFromKey(key.Public(), jwkset.JWKOptions{Metadata: jwkset.JWKMetadataOptions{KID: keyID, ALG: jwkset.AlgES256, USE: jwkset.UseSig}})
 	require.NoError(t, err)
-	set, err := json.Marshal(jwkset.JWKSMarshal{Keys: []jwkset.JWKMarshal{public.Marshal()}})
+	set, err := json.Marshal(jwkset.JWKSMarshal{Keys: []jwkset.JWKMarshal{public.MarshalPublic()}})
 	require.NoError(t, err)
 	i := &issuer{key: key, jwks: filepath.Join(folder, "jwks.json")}
 	require.NoError(t, os.WriteFile(i.jwks, set, 0o600))

@@ -113,7 +113,7 @@ func tokenKey(t *testing.T) (private *ecdsa.PrivateKey, set string) {
 	require.NoError(t, err)
 	public, err := jwkset.NewJWKFromKey(private.Public(), jwkset.JWKOptions{Metadata: jwkset.JWKMetadataOptions{KID: "k"}})
 	require.NoError(t, err)
-	raw, err := json.Marshal(jwkset.JWKSMarshal{Keys: []jwkset.JWKMarshal{public.Marshal()}})
+	raw, err := json.Marshal(jwkset.JWKSMarshal{Keys: []jwkset.JWKMarshal{public.MarshalPublic()}})
 	require.NoError(t, err)
 	return private, string(raw)
 }

@@ -34,14 +34,14 @@ func TestMakeChoosesASupportedGo(t *testing.T) {
 		command, want string
 		notices       int
 	}{
-		{"INSTALLED=go1.26.8 OFFLINE=1 make", "go1.26.8", 0},
+		{"INSTALLED=go1.27.8 OFFLINE=1 make", "go1.27.8", 0},
 		{"INSTALLED=go1.27.30 OFFLINE=1 make", "go1.27.30", 0},
 		{"INSTALLED=go1.28rc1 make", fallback, 1},
 		{"INSTALLED='devel go1.30-abcdef' make", fallback, 1},
 		{"INSTALLED=go1.28.0 GOTOOLCHAIN=local make", fallback, 1},
-		{"INSTALLED=go1.26.8 GOTOOLCHAIN=go1.28.0 make", fallback, 1},
-		{"INSTALLED=go1.28.0 GOTOOLCHAIN=go1.26.1 make", "go1.26.1", 0},
-		{"INSTALLED=go1.28.0 make GOTOOLCHAIN=go1.26.1", "go1.26.1", 0},
+		{"INSTALLED=go1.27.8 GOTOOLCHAIN=go1.28.0 make", fallback, 1},
+		{"INSTALLED=go1.28.0 GOTOOLCHAIN=go1.27.1 make", "go1.27.1", 0},
+		{"INSTALLED=go1.28.0 make GOTOOLCHAIN=go1.27.1", "go1.27.1", 0},
 		{"INSTALLED=go1.28.0 make GOTOOLCHAIN=local", "go1.28.0", 0},
 	} {
 		out := c.run(0, test.command+" test VERBOSE=1")
@@ -54,7 +54,7 @@ func TestMakeChoosesASupportedGo(t *testing.T) {
 func TestMakeStopsIfItCannotDownloadGo(t *testing.T) {
 	c := newCheckout(t, "Makefile", "CHANGELOG.md")
 	c.fake("go", switchingGo)
-	require.Contains(t, c.run(2, "INSTALLED=go1.28.0 OFFLINE=1 make build"), "install Go 1.26 or 1.27")
+	require.Contains(t, c.run(2, "INSTALLED=go1.28.0 OFFLINE=1 make build"), "install Go 1.27")
 	require.Empty(t, c.calls())
 }
 

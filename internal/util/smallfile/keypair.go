@@ -7,7 +7,7 @@ import (
 	"strings"
 )
 
-// ErrPrivateKey replaces the standard library's error, which from Go 1.27 on ends in a dump of ASN.1 tags.
+// ErrPrivateKey replaces the standard library's error, which ends in a dump of ASN.1 tags.
 var ErrPrivateKey = errors.New("the private key is corrupt, encrypted or of an unsupported type")
 
 // KeyPair parses the contents of the PEM files with a certificate chain and its private key.
