@@ -4,6 +4,9 @@
 # the programs listed below with its package manager. helm comes from conda-forge,
 # if micromamba is on PATH.
 #
+# The tests are for Java 25, Maven 3.10, Node.js 26 and the Python of .python-version. Debian's
+# packages may be older, so install those from their makers first.
+#
 # The client libraries need no root: on their first run the tests download the pinned
 # versions with Maven, pip and npm into .cache.
 set -eu
@@ -21,7 +24,6 @@ has javac   || need default-jdk-headless  # Kafka's broker, tools, Java client a
 has mvn     || need maven
 has initdb  || ls /usr/lib/postgresql/*/bin/initdb >/dev/null 2>&1 || need postgresql  # Debezium
 has npm     || need nodejs npm            # kafkajs, @platformatic/kafka, axe-core
-python3 -c 'import ensurepip' 2>/dev/null || need python3-venv  # the Python clients
 has chromium-headless-shell || has chromium || has chromium-browser || has google-chrome ||
 	has google-chrome-stable || need chromium-headless-shell    # the console
 # deploy/prometheus, in `make test-system`. Debian 12 and Ubuntu 24.04 have promtool in the server's package.
@@ -44,6 +46,9 @@ conda() {
 # deploy/helm, in `make test-system`. The chart's tests are skipped without it.
 conda helm kubernetes-helm
 has helm || echo "helm is not installed, so the tests of the chart will be skipped" >&2
+
+python=python$(cat "$(dirname "$0")/../.python-version")
+has "$python" || echo "$python is not installed, so the tests of the Python clients cannot run" >&2
 
 [ -n "$packages" ] || exit 0
 if ! has apt-get; then

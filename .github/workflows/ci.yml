@@ -15,7 +15,7 @@ concurrency:
 
 jobs:
   run:
-    name: ${{ matrix.steps }} (Go ${{ matrix.go }})
+    name: ${{ matrix.steps }}
     strategy:
       fail-fast: false
       matrix:
@@ -28,10 +28,6 @@ jobs:
           - install-clients test-clients-short
           - test-race-short
           - install-clients test-system
-        go: [1.26.x]
-        include:
-          - steps: test
-            go: 1.27.x
     runs-on: ubuntu-24.04
     timeout-minutes: 60
     steps:
@@ -41,7 +37,20 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-go@v6
         with:
-          go-version: ${{ matrix.go }}
+          go-version: 1.27.x
+      - if: contains(matrix.steps, 'test-clients')
+        uses: actions/setup-python@v6
+        with:
+          python-version-file: .python-version
+      - if: contains(matrix.steps, 'test-clients')
+        uses: actions/setup-java@v5
+        with:
+          distribution: temurin
+          java-version: 25
+      - if: contains(matrix.steps, 'test-clients')
+        uses: actions/setup-node@v6
+        with:
+          node-version: 26
       - run: .ci/run ${{ matrix.steps }}
 
   # A release does not wait for these two, because it promises no more than a build for their systems.
@@ -55,7 +64,7 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-go@v6
         with:
-          go-version: 1.26.x
+          go-version: 1.27.x
       - run: make test VERBOSE=1
 
   windows:
@@ -68,5 +77,5 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-go@v6
         with:
-          go-version: 1.26.x
+          go-version: 1.27.x
       - run: go test ./internal/test/smoke

@@ -22,7 +22,7 @@ jobs:
           go-version-file: go.mod
       - uses: actions/setup-node@v6
         with:
-          node-version: 24
+          node-version: 26
       - run: make test-docker
         env:
           KAFKA_GATEWAY_TEST_DOCKER: unix:///var/run/docker.sock

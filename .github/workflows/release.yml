@@ -27,7 +27,7 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-go@v6
         with:
-          go-version: 1.26.x
+          go-version: 1.27.x
           check-latest: true
           cache: false # nothing from another run goes into a release
       - run: scripts/release.sh build "$GITHUB_REF_NAME"

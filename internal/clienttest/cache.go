@@ -21,7 +21,7 @@ const cacheVar = "KAFKA_GATEWAY_TEST_CACHE"
 func Missing(t testing.TB, what string) {
 	t.Helper()
 	if os.Getenv("CI") == "true" {
-		t.Fatalf("this machine has no %s; scripts/install-test-clients.sh installs it", what)
+		t.Fatalf("this machine has no %s; see scripts/install-test-clients.sh", what)
 	}
 	t.Skipf("this machine has no %s", what)
 }
@@ -80,14 +80,18 @@ func Command(t testing.TB, dir, name string, args ...string) {
 func cacheDir(t testing.TB) string {
 	dir := os.Getenv(cacheVar)
 	if dir == "" {
-		root, err := exec.Command("go", "list", "-m", "-f", "{{.Dir}}", "github.com/iggykafka/gateway").Output()
-		require.NoError(t, err)
-		dir = filepath.Join(string(bytes.TrimSpace(root)), ".cache")
+		dir = filepath.Join(repositoryRoot(t), ".cache")
 	}
 	dir, err := filepath.Abs(dir)
 	require.NoError(t, err)
 	require.NoError(t, os.MkdirAll(dir, 0o755))
 	return dir
+}
+
+func repositoryRoot(t testing.TB) string {
+	root, err := exec.Command("go", "list", "-m", "-f", "{{.Dir}}", "github.com/iggykafka/gateway").Output()
+	require.NoError(t, err)
+	return string(bytes.TrimSpace(root))
 }
 
 // Locked runs f while no other test process is in Locked with the same name.
