@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"crypto"
+	"crypto/sha1" // #nosec G505 -- the checksum of the JKS format
 	"crypto/x509"
 	"errors"
 	"fmt"
@@ -75,14 +76,25 @@ func loadJKS(content []byte, password string) (jks.KeyStore, error) {
 	if err != nil {
 		return store, err
 	}
-	switch err := store.Load(bytes.NewReader(content), secret); {
+	reader := bytes.NewReader(content)
+	switch err := store.Load(reader, secret); {
 	case err == nil:
+		return store, nil
 	case err.Error() != "got invalid digest": // that text means a bad checksum, which Load tests last
 		return store, fmt.Errorf("is a damaged JKS store, or one of an unsupported kind (%w); if Java opens it, convert it with keytool -importkeystore -deststoretype PKCS12", err)
 	case password != "":
 		return store, ErrPassword
 	}
-	return store, nil
+	loaded := content[:len(content)-reader.Len()]
+	return store, store.Load(bytes.NewReader(withoutPassword(loaded)), nil)
+}
+
+// withoutPassword replaces the checksum at the end of a JKS store with that of an empty password, because the JKS
+// library loads nothing after a mismatch. The checksum is the SHA-1 of the password, a fixed phrase and the content.
+func withoutPassword(store []byte) []byte {
+	content := store[:len(store)-sha1.Size]
+	checksum := sha1.Sum(slices.Concat([]byte("Mighty Aphrodite"), content)) // #nosec G401 -- the format prescribes it
+	return slices.Concat(content, checksum[:])
 }
 
 // latin1 encodes a password as Latin-1, because the JKS library converts each byte of a password to

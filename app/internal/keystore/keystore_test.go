@@ -55,6 +55,15 @@ func TestTrusted(t *testing.T) {
 	require.False(t, keystore.Is(read(t, "ca.pem")))
 }
 
+func TestBytesAfterAJKSStoreAreIgnored(t *testing.T) {
+	t.Parallel()
+	want, err := keystore.Trusted(read(t, "trust.jks"), "secret")
+	require.NoError(t, err)
+	got, err := keystore.Trusted(append(read(t, "trust.jks"), '\n'), "")
+	require.NoError(t, err)
+	require.True(t, want.Equal(got))
+}
+
 // The names are those that the TrustManagerFactory of Java 17 accepts as issuers.
 func TestKeystoreAsTruststoreTrustsWhatJavaDoes(t *testing.T) {
 	t.Parallel()
