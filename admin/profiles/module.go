@@ -7,7 +7,7 @@ package profiles
 
 import (
 	"net/http"
-	"net/http/pprof"
+	"net/http/pprof" // #nosec G108 -- it registers with http.DefaultServeMux, which no listener of the gateway serves
 
 	"go.uber.org/fx"
 
