@@ -9,11 +9,14 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// InstallPython returns an interpreter that has the libraries of a requirements.txt. It is the Python that the
-// repository's .python-version names, because lz4 has no build for a later one.
+// InstallPython returns an interpreter that has the libraries of a requirements.txt. It is the Python of the nearest
+// .python-version: the one beside that file, or else the repository's. That names 3.14, because lz4 has no later build.
 func InstallPython(t testing.TB, name, requirements string) string {
 	t.Helper()
-	versionFile := filepath.Join(repositoryRoot(t), ".python-version")
+	versionFile := filepath.Join(filepath.Dir(requirements), ".python-version")
+	if _, err := os.Stat(versionFile); err != nil {
+		versionFile = filepath.Join(repositoryRoot(t), ".python-version")
+	}
 	version, err := os.ReadFile(versionFile)
 	require.NoError(t, err)
 	python := "python" + strings.TrimSpace(string(version))

@@ -8,7 +8,7 @@ import json
 import os
 import sys
 
-from apache_iggy import Consumer, IggyClient, PollingStrategy, SendMessage
+from apache_iggy import Consumer, Durability, IggyClient, PollingStrategy, SendMessage
 
 
 async def main(address, username, password, topic, command, *payloads):
@@ -16,7 +16,7 @@ async def main(address, username, password, topic, command, *payloads):
     await client.connect()
     await client.login_user(username, password)
     if command == "create":
-        await client.create_topic("kafka", topic, 1)
+        await client.create_topic("kafka", topic, 1, durability=Durability.PERSISTED)  # acks=all needs it
     elif command == "send":
         messages = [SendMessage(p, user_headers={"from": "python"}) for p in payloads]
         await client.send_messages("kafka", topic, 0, messages)
