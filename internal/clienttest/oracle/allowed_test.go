@@ -22,7 +22,6 @@ var allowed = []allowance{
 
 	// Offsets and groups.
 	{`Offsets/commit as a member of nothing .*`, `.*ErrorCode`, `22|69`, `25`, "groups do not outlive the gateway: 25 makes their members join again"},
-	{`Groups/describe with operations .*`, `.*AuthorizedOperations`, `3400`, `-2147483648`, "operations of groups are computed where there is an authorizer"},
 
 	// Share groups and group configs.
 	{`ShareMembers/(no|long) member ID v1`, `ErrorMessage`, `null`, `"MemberId .*`, "says what is wrong"},

@@ -23,6 +23,8 @@ var allowedUnderGrants = []allowance{
 	{`Records/Produce in a transaction/write transactional_id .*`, `.*ErrorCode`, `0`, `87`, "a transactional batch without a producer ID could never be ended"},
 	{`Records/Produce in a transaction/write transactional_id .*`, `.*(BaseOffset|LogStartOffset)`, `0`, `-1`, "the same"},
 	{`Records/Fetch of a replica/cluster_action cluster .*`, `.*CurrentLeader.*`, `0|1`, `-1`, "it is the one that was asked"},
+	{`Consumers/ConsumerGroupHeartbeat to an unknown group/.*`, `Error(Code|Message)`, `69|"Consumer group .*`, `25|"Member .*`, "25 makes the member join again, whereas 69 is fatal"},
+	{`SharePartitions/Share(Fetch|Acknowledge)/.*`, `AcquisitionLockTimeoutMillis`, `30000`, `300000`, "the default lock repeats no slow job"},
 }
 
 // noTopic is a topic that is not there, and lies under the prefix of those that are.
