@@ -124,6 +124,7 @@ func damageMessage(t target) effect {
 func expireSegments(t target) effect {
 	const retention, segmentSize = time.Second, 1 << 20
 	s := t.run.newSpecimen("retention.ms", fmt.Sprint(retention.Milliseconds()), "segment.bytes", fmt.Sprint(segmentSize))
+	s.expiring = true
 	s.initialize()
 	retried, leader := s.write("a", "b", "c"), s.leader()
 	s.initialize()

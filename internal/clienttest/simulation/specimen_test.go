@@ -45,6 +45,8 @@ type specimen struct {
 	producer        int64
 	epoch           int16
 	sequence        int32
+	// expiring says that retention can move the log start offset past a reader.
+	expiring bool
 }
 
 // content identifies a record by the checksums of its key and value.
@@ -201,6 +203,12 @@ func (s *specimen) requireSent(batches []byte, fetchOffset int64) {
 func (s *specimen) read(from, to int64, maxBytes int32) (values []string, offsets []int64) {
 	for deadline := time.Now().Add(s.timeout); from < to; {
 		fetched, next, err := s.fetch(from, maxBytes)
+		if s.expiring && errors.Is(err, kerr.OffsetOutOfRange) {
+			start := s.start()
+			require.Greater(s.t, start, from, "unreadable: offset %d of %s has not expired", from, s.name)
+			from = start
+			continue
+		}
 		require.NoError(s.t, err, "unreadable: offset %d of %s", from, s.name)
 		require.True(s.t, time.Now().Before(deadline), "unreadable: a reader of %s stays at offset %d", s.name, from)
 		for _, r := range fetched.Records {
