@@ -50,7 +50,6 @@ type Keys struct {
 	parseErr error                        // why the last content was not a valid key set
 	failure  atomic.Pointer[error]        // why the last load failed, or nil
 	current  atomic.Pointer[[]jwkset.JWK] // never modified, only replaced
-	loads    atomic.Uint64                // how often the keys were replaced
 	watcher  *tasks.Group                 // runs the background reloads
 }
 
@@ -274,7 +273,6 @@ func (k *Keys) loadLocked(ctx context.Context) (err error) {
 		return k.parseErr
 	}
 	k.current.Store(&keys)
-	k.loads.Add(1)
 	return nil
 }
 

@@ -120,7 +120,7 @@ func (t *Tokens) parse(ctx context.Context, token string, tokenClaims jwt.MapCla
 	keyUnknown := func(err error) bool {
 		return errors.Is(err, jwt.ErrTokenUnverifiable) || lacksKeyID && errors.Is(err, jwt.ErrTokenSignatureInvalid)
 	}
-	loadsBefore := t.keys.loads.Load() // how often the keys have been replaced so far
+	keysBefore := t.keys.current.Load()
 	parsed, err := t.parser.ParseWithClaims(token, tokenClaims, keyOf)
 	// The parser refuses an algorithm that is not listed, but calls that an invalid signature.
 	if parsed != nil && parsed.Method != nil && !slices.Contains(t.cfg.Algorithms, parsed.Method.Alg()) {
@@ -130,7 +130,7 @@ func (t *Tokens) parse(ctx context.Context, token string, tokenClaims jwt.MapCla
 	// Keys.KeyRead has already done that.
 	if lacksKeyID && keyUnknown(err) {
 		t.keys.reloadIfDue(ctx)
-		if t.keys.loads.Load() != loadsBefore {
+		if t.keys.current.Load() != keysBefore {
 			parsed, err = t.parser.ParseWithClaims(token, tokenClaims, keyOf)
 		}
 	}
