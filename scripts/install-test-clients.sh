@@ -24,6 +24,7 @@ has javac   || need default-jdk-headless  # Kafka's broker, tools, Java client a
 has mvn     || need maven
 has initdb  || ls /usr/lib/postgresql/*/bin/initdb >/dev/null 2>&1 || need postgresql  # Debezium
 has npm     || need nodejs npm            # kafkajs, @platformatic/kafka, axe-core
+python3 -c 'import ensurepip' 2>/dev/null || need python3-venv  # docs/start/first-application.md
 has chromium-headless-shell || has chromium || has chromium-browser || has google-chrome ||
 	has google-chrome-stable || need chromium-headless-shell    # the console
 # deploy/prometheus, in `make test-system`. Debian 12 and Ubuntu 24.04 have promtool in the server's package.
