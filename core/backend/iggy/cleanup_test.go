@@ -289,7 +289,7 @@ func TestRetentionWithoutIggysCleaner(t *testing.T) {
 				assert.Equal(t, start, stored, "partition %d, limited by age: %t", p.Index, p == aged)
 			}
 		}, time.Minute, 10*time.Millisecond)
-	}, iggytest.Env("IGGY_SYSTEM_SHARDING_CPU_ALLOCATION", "2"))
+	}, iggytest.Shards(2))
 }
 
 func TestCleanupStateInTheJournal(t *testing.T) {

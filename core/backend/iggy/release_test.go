@@ -17,16 +17,12 @@ import (
 	"github.com/iggykafka/gateway/core/topicconfig"
 )
 
-// eachRelease runs a test on the fake of Iggy 0.9.0, and on the fake and the real prerelease
-// behind a relay that makes them behave like it.
+// eachRelease runs a test on Iggy 0.9.0.
 func eachRelease(t *testing.T, test func(t *testing.T, b *box, server iggytest.CorruptibleServer)) {
 	t.Parallel()
-	iggytest.EachOf(t, []iggytest.Version{iggytest.V09, iggytest.V09Release}, func(t *testing.T, start iggytest.Start) {
+	iggytest.EachOf(t, []iggytest.Version{iggytest.V09}, func(t *testing.T, start iggytest.Start) {
 		server := start(t)
 		token := iggytest.Token(t, server)
-		if iggytest.VersionOf(server) == iggytest.V09 {
-			server = iggytest.AsRelease(t, server)
-		}
 		test(t, newBox(t, server, func(c *Config) { c.CacheBytes, c.Token = 0, token }), server.(iggytest.CorruptibleServer))
 	})
 }
@@ -137,24 +133,6 @@ func TestOffsetGapsOfTheRelease(t *testing.T) {
 	})
 }
 
-func TestRelayedSendsWithoutOffsets(t *testing.T) {
-	t.Parallel()
-	iggytest.EachOf(t, []iggytest.Version{iggytest.V09}, func(t *testing.T, start iggytest.Start) {
-		server := start(t)
-		relay := iggytest.AsRelease(t, server)
-		relay.WithholdOffsets.Store(true)
-		b := newBox(t, relay, func(c *Config) { c.Token = iggytest.Token(t, server) })
-		p := backend.Partition{Topic: b.makeTopic(1).ID}
-		require.EqualValues(t, 0, b.insistOn(p, by(1, 0, "a", "b")))
-		b.crashServer()
-		offset := b.insistOn(p, by(1, 2, "c"))
-		b.reopen()
-		at := map[string]int64{}
-		require.Equal(t, []string{"a", "b", "c"}, b.readOffsets(p, at))
-		require.Equal(t, offset, at["c"])
-	})
-}
-
 // durabilities returns the durability of each topic of a stream.
 func (b *box) durabilities(stream string) map[string]driver.Durability {
 	b.Helper()
@@ -183,7 +161,7 @@ func TestJournalFollowsTheDurability(t *testing.T) {
 
 func TestReleasedClusterPersists(t *testing.T) {
 	t.Parallel()
-	c := iggytest.FakeClusterAt(t, iggytest.V09Release)
+	c := iggytest.FakeClusterAt(t, iggytest.V09)
 	// Without the cluster's nodes in front, topics get the options that release 0.2.0 gave them.
 	earlier := newBox(t, c.Storage)
 	earlier.create("earlier")

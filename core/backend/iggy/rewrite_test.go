@@ -197,7 +197,7 @@ func TestRewritesChangeNothingThatClientsSee(t *testing.T) {
 		sizes, err := b.store.Sizes(t.Context(), p.Topic)
 		require.NoError(t, err)
 		require.Greater(t, sizes[0], b.base(p).Bytes)
-	}, iggytest.V09Release, iggytest.V010)
+	}, iggytest.V09, iggytest.V010)
 }
 
 func TestDeletedValueIsErasedFromAQuietTopic(t *testing.T) {

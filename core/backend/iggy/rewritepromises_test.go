@@ -297,7 +297,7 @@ func TestRewritingIsNotTheDefaultOnACluster(t *testing.T) {
 
 func TestPinIsSyncedWhereTheServerCan(t *testing.T) {
 	t.Parallel()
-	for _, v := range []iggytest.Version{iggytest.V09Release, iggytest.V010} {
+	for _, v := range []iggytest.Version{iggytest.V09, iggytest.V010} {
 		b := newBox(t, iggytest.StandIn(t, iggytest.At(v)))
 		b.createNative(b.cfg.Stream, "native")
 		b.create("t")

@@ -165,7 +165,7 @@ func TestFinishKeepsBackfilledRecordsThatLeaveIggy(t *testing.T) {
 func TestNativeTopicRefusesAcksAllAndThePlanNamesIt(t *testing.T) {
 	t.Parallel()
 	// A topic of a cluster is durable only with fsync, and one of another deployment counts as a native client's.
-	cluster := iggytest.FakeClusterAt(t, iggytest.V09Release)
+	cluster := iggytest.FakeClusterAt(t, iggytest.V09)
 	other := gatewaytest.Config(func(c *app.Config) { c.Iggy.InternalStream, c.Iggy.Durability = "other", "write" })
 	_, err := start(t, gatewaytest.Iggy(cluster.Storage.Address(), "kafka"), other).Admin.CreateTopic(t.Context(), 1, 1, nil, "orders")
 	require.NoError(t, err)

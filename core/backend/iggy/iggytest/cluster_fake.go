@@ -18,13 +18,13 @@ type FakeNodes struct {
 	cluster *fakecluster.Cluster
 }
 
-// FakeCluster starts a fake cluster whose leader is node 0.
+// FakeCluster starts a fake cluster of the ClusterVersion, whose leader is node 0.
 func FakeCluster(t testing.TB) *FakeNodes {
 	t.Helper()
-	return FakeClusterAt(t, V09)
+	return FakeClusterAt(t, ClusterVersion())
 }
 
-// FakeClusterAt is FakeCluster for V09, V09Release or V010. With V010, each partition has
+// FakeClusterAt is FakeCluster for V09 or V010. With V010, each partition has
 // its own members and primary, and Storage's own address acts as every primary.
 func FakeClusterAt(t testing.TB, v Version) *FakeNodes {
 	t.Helper()

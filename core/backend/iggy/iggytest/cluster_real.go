@@ -18,14 +18,11 @@ import (
 const advertisedHost = "127.0.0.2"
 
 // RealCluster starts three real nodes that elect a new leader after two seconds, or skips
-// the test without their binary. They are of server 0.9, unless At selects V010. All connections
-// pass through proxies in this process.
+// the test without their binary. They have the ClusterVersion, unless At selects another. All
+// connections pass through proxies in this process.
 func RealCluster(t testing.TB, opts ...Option) Cluster {
 	t.Helper()
-	o := collect(append([]Option{At(V09)}, opts...))
-	if o.version != V010 {
-		o.version = V09
-	}
+	o := collect(append([]Option{At(ClusterVersion())}, opts...))
 	binary := findOrSkip(t, o.version)
 	nodes, replicas := make([]*realNode, clusterSize), make([]string, clusterSize)
 	for i := range nodes {

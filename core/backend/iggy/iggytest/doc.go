@@ -4,7 +4,7 @@
 // This package is for tests that run a gateway or a plugin on the Iggy backend.
 //
 // Each, EachVersion and EachCluster run a test against both, and skip a real server that has no binary. Package
-// standintest is the fake server with its faults. AsRelease makes a 0.9 prerelease behave like the release. A
+// standintest is the fake server with its faults. A
 // real server's SmallDisk needs unshare, and skips the test where that is not allowed.
 //
 // Native is an operator's client for any of them: it writes, renames, purges and changes partitions.
@@ -20,14 +20,11 @@
 // # Versions
 //
 //   - V08 is the real server in IGGY_SERVER, or iggy-server on PATH, and a fake of 0.8.0.
-//   - V09 is the real server in IGGY_SERVER_0_9, and a fake of the prerelease 0.9.0-edge.5.
-//   - V09Release has no real server, and a fake of 0.9.0 as documented: the option durability, deduplicated
-//     sends, an offset gap between two messages after Kill. A cluster (FakeClusterAt) skips no offsets, and
-//     keeps only persisted topics whole when all nodes are killed.
+//   - V09 is the real server in IGGY_SERVER_0_9, and a fake of 0.9.0.
 //   - V010 is the real server in IGGY_SERVER_0_10, and a fake of 0.10.0 as documented. Protocol and
 //     OldestProtocol change the versions that it accepts.
 //
-// The option At selects a version. Without it, a server has the version in IGGY_TEST_VERSION (default 0.9), so
+// The option At selects a version. Without it, a server has the version in IGGY_TEST_VERSION (default 0.10), so
 // any test can run against any version. make test-iggy runs those that use a real server once for each. A test
 // of one version's behavior uses OnlyAt or EachAt.
 //

@@ -3,7 +3,7 @@ package iggytest
 import (
 	"cmp"
 	"os"
-	"strings"
+	"strconv"
 	"time"
 
 	"github.com/iggykafka/gateway/internal/util/network"
@@ -17,6 +17,7 @@ type Option func(*options)
 type options struct {
 	proxied        bool
 	env            []string
+	shards         string
 	cert, key      string
 	segment        uint64 // size of a segment, in bytes; 0 is Iggy's default
 	lose           int
@@ -36,6 +37,11 @@ type options struct {
 // Env sets an environment variable for a real server.
 func Env(name, value string) Option {
 	return func(o *options) { o.env = append(o.env, name+"="+value) }
+}
+
+// Shards sets the number of a real server's shards.
+func Shards(n int) Option {
+	return func(o *options) { o.shards = strconv.Itoa(n) }
 }
 
 // NoFsync makes the server leave data in the page cache, where it survives kill -9. With server 0.9, that is an
@@ -95,19 +101,22 @@ func collect(opts []Option) options {
 	return o
 }
 
-// environment returns the environment variables for iggy-server. flat is for 0.9.0 and later, whose configuration has
-// no table "system".
-func (o options) environment(address, data string, flat bool) []string {
+// environment returns the environment variables for iggy-server.
+func (o options) environment(address, data string) []string {
+	system := "IGGY_"
+	if o.version == V08 {
+		system = "IGGY_SYSTEM_"
+	}
 	env := []string{
 		"IGGY_ROOT_USERNAME=" + Username, "IGGY_ROOT_PASSWORD=" + Password,
-		"IGGY_SYSTEM_PATH=" + data, "IGGY_TCP_ADDRESS=" + address,
+		system + "PATH=" + data, "IGGY_TCP_ADDRESS=" + address,
 		"IGGY_HTTP_ENABLED=false", "IGGY_QUIC_ENABLED=false", "IGGY_WEBSOCKET_ENABLED=false",
-		"IGGY_SYSTEM_LOGGING_FILE_ENABLED=false", "IGGY_SYSTEM_SHARDING_CPU_ALLOCATION=" + cmp.Or(os.Getenv("IGGY_TEST_SHARDS"), "1"),
+		system + "LOGGING_FILE_ENABLED=false", system + "SHARDING_CPU_ALLOCATION=" + cmp.Or(o.shards, os.Getenv("IGGY_TEST_SHARDS"), "1"),
 	}
 	if o.version == V08 {
 		env = append(env, o.storage08()...)
 	} else {
-		env = append(env, "IGGY_SYSTEM_SHARDING_PIN_CORES=false", "IGGY_TELEMETRY_ENABLED=false")
+		env = append(env, "IGGY_SHARDING_PIN_CORES=false", "IGGY_TELEMETRY_ENABLED=false")
 	}
 	if o.version == V09 {
 		env = append(env, "IGGY_PERSONAL_ACCESS_TOKEN_CLEANER_ENABLED=false") // it panics at the first expired token
@@ -116,13 +125,7 @@ func (o options) environment(address, data string, flat bool) []string {
 		env = append(env, "IGGY_TCP_TLS_ENABLED=true", "IGGY_TCP_TLS_SELF_SIGNED=false",
 			"IGGY_TCP_TLS_CERT_FILE="+o.cert, "IGGY_TCP_TLS_KEY_FILE="+o.key)
 	}
-	env = append(env, o.env...)
-	if flat {
-		for i := range env {
-			env[i] = strings.Replace(env[i], "IGGY_SYSTEM_", "IGGY_", 1)
-		}
-	}
-	return env
+	return append(env, o.env...)
 }
 
 // storage08 returns the storage settings of server 0.8. They are topic options in server 0.9, which refuses to start

@@ -1,7 +1,6 @@
 package iggytest
 
 import (
-	"bytes"
 	"cmp"
 	"errors"
 	"os"
@@ -92,19 +91,11 @@ func newProcess(binary, dir string, o options) (*process, error) {
 	if err := os.Mkdir(data, 0o700); err != nil {
 		return nil, err
 	}
-	var flat bool
-	if o.version != V08 {
-		version, err := exec.Command(binary, "--version").Output()
-		if err != nil {
-			return nil, err
-		}
-		flat = !bytes.Contains(version, []byte("0.9.0-edge"))
-	}
 	port, err := porttest.Reserve()
 	if err != nil {
 		return nil, err
 	}
-	return &process{binary: binary, data: data, output: filepath.Join(dir, "iggy-server.log"), options: o, flat: flat, port: port}, nil
+	return &process{binary: binary, data: data, output: filepath.Join(dir, "iggy-server.log"), options: o, port: port}, nil
 }
 
 // finish kills the server at the end of a test, and shows its output if the test has failed.
@@ -143,8 +134,8 @@ func (p *Process) Pid() int {
 	return p.run.process.Pid
 }
 
-// Kill implements Server. It fails the test if the server has already exited, unless its disk is full: the 0.9
-// prerelease panics on a full disk, and then usually hangs, but sometimes exits.
+// Kill implements Server. It fails the test if the server has already exited, unless its disk is full, which
+// ends servers 0.9 and 0.10.
 func (p *Process) Kill() {
 	p.t.Helper()
 	_, err := os.Stat(p.filler())

@@ -106,7 +106,7 @@ func inRealTime(t *testing.T, options ...option) *cluster {
 // eachServer runs a test on the fake of each version, and on the real servers that are named.
 func eachServer(t *testing.T, test func(*testing.T, *cluster), options ...option) {
 	t.Helper()
-	eachOf(t, []iggytest.Version{iggytest.V08, iggytest.V09, iggytest.V09Release, iggytest.V010}, test, options...)
+	eachOf(t, []iggytest.Version{iggytest.V08, iggytest.V09, iggytest.V010}, test, options...)
 }
 
 func eachOf(t *testing.T, versions []iggytest.Version, test func(*testing.T, *cluster), options ...option) {

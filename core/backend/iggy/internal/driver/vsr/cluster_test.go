@@ -45,7 +45,7 @@ func (f fixture) withTopic() fixture {
 
 func fakeCluster(t *testing.T) (fixture, *iggytest.FakeNodes) {
 	t.Parallel()
-	c := iggytest.FakeCluster(t)
+	c := iggytest.FakeClusterAt(t, iggytest.V09)
 	return join(t, c.Address(), patience).withTopic(), c
 }
 
@@ -70,7 +70,7 @@ func (f fixture) awaitLeader(index int) {
 // is skipped, and the remaining faults get a new cluster.
 func TestClusterKeepsAcknowledgedSendsThroughFaults(t *testing.T) {
 	t.Parallel()
-	iggytest.EachCluster(t, func(t *testing.T, c iggytest.Cluster) {
+	iggytest.EachClusterAt(t, iggytest.V09, func(t *testing.T, c iggytest.Cluster) {
 		timeout := 3 * time.Second
 		_, fake := c.(*iggytest.FakeNodes)
 		if fake {
@@ -87,7 +87,7 @@ func TestClusterKeepsAcknowledgedSendsThroughFaults(t *testing.T) {
 			{"cut off", iggytest.Node.CutOff, iggytest.Node.Rejoin},
 		} {
 			if c == nil {
-				c = iggytest.RealCluster(t)
+				c = iggytest.RealCluster(t, iggytest.At(iggytest.V09))
 			}
 			if s == nil {
 				s = newSender(join(t, c.Nodes()[1].Address(), timeout).withTopic())
@@ -162,7 +162,7 @@ func TestClusterStartsWhileASeedIsDown(t *testing.T) {
 	for name, fault := range map[string]func(iggytest.Node){"killed": iggytest.Node.Kill, "paused": iggytest.Node.Pause} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			c := iggytest.FakeCluster(t)
+			c := iggytest.FakeClusterAt(t, iggytest.V09)
 			fault(c.Nodes()[0])
 			cfg := clusterConfig(c.Address(), patience)
 			cfg.ConnectTimeout = time.Second
@@ -188,7 +188,7 @@ func TestSeveralSeedsNeedACluster(t *testing.T) {
 
 func TestSeedsNeedNotBeAdvertisedAddresses(t *testing.T) {
 	t.Parallel()
-	c := iggytest.FakeCluster(t)
+	c := iggytest.FakeClusterAt(t, iggytest.V09)
 	f := join(t, strings.Replace(c.Nodes()[2].Address(), "127.0.0.1", "localhost", 1), patience).withTopic()
 	require.Equal(t, c.Nodes()[2].Address(), f.nodes.Status()[2].Address)
 	require.Zero(t, f.send("a"))
@@ -235,7 +235,7 @@ func TestLaggingNodeIsNoFailedRead(t *testing.T) {
 // An empty response would look like a failed read.
 func TestLaggingNodeServesItsOwnLastMessage(t *testing.T) {
 	t.Parallel()
-	iggytest.EachCluster(t, func(t *testing.T, c iggytest.Cluster) {
+	iggytest.EachClusterAt(t, iggytest.V09, func(t *testing.T, c iggytest.Cluster) {
 		f := join(t, c.Address(), patience).withTopic()
 		require.Eventually(t, func() bool { return hasTopicEverywhere(f) }, patience, tick)
 		p, follower := partition{topic, 0}, (c.Leader()+1)%len(c.Nodes())

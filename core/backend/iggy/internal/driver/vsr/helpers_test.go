@@ -23,7 +23,7 @@ const (
 var (
 	topic  = driver.Topic{Stream: "s", Name: "t"}
 	atEnd  = iggcon.OffsetPollingStrategy(math.MaxUint64)
-	builds = []iggytest.Version{iggytest.V09, iggytest.V09Release, iggytest.V010}
+	builds = []iggytest.Version{iggytest.V09, iggytest.V010}
 )
 
 // fixture is a started driver whose server has the topic, with two partitions.

@@ -177,7 +177,7 @@ func TestUnexpectedResponseLeadsToAPlainCreation(t *testing.T) {
 		{Code: storeOffset, Times: -1}, {Code: wiretest.DeletePartitions, Status: 5}, {Code: wiretest.CreatePartitions, Status: 3}, {Code: wiretest.UpdateTopic, Status: 4},
 	} {
 		t.Run(fmt.Sprint(fault.Code, fault.Status), func(t *testing.T) {
-			f, server := fake(t, iggytest.V09Release)
+			f, server := fake(t, iggytest.V09)
 			core, logs := observer.New(zap.WarnLevel)
 			d, err := start(t, config(server), driver.Options{Log: zap.New(core)})
 			require.NoError(t, err)

@@ -6,7 +6,6 @@ import (
 	"io"
 	"net"
 	"runtime"
-	"strconv"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -95,9 +94,8 @@ func newProxied(t *testing.T, address string) proxied {
 // eachProxied runs a test on single servers of 0.9. The real one has two shards, like the fakes.
 func eachProxied(t *testing.T, test func(proxied)) {
 	t.Parallel()
-	iggytest.EachOf(t, []iggytest.Version{iggytest.V09, iggytest.V09Release}, func(t *testing.T, start iggytest.Start) {
-		shards := strconv.Itoa(min(2, runtime.NumCPU()))
-		test(newProxied(t, start(t, iggytest.Env("IGGY_SYSTEM_SHARDING_CPU_ALLOCATION", shards)).Address()))
+	iggytest.EachOf(t, []iggytest.Version{iggytest.V09}, func(t *testing.T, start iggytest.Start) {
+		test(newProxied(t, start(t, iggytest.Shards(min(2, runtime.NumCPU()))).Address()))
 	})
 }
 
@@ -157,7 +155,7 @@ func TestLateSendIsRefused(t *testing.T) { eachProxied(t, retryBeforeLateSends) 
 // The fake cluster's list of clients does not show revocations.
 func TestLateSendIsRefusedByRealCluster(t *testing.T) {
 	t.Parallel()
-	f := newProxied(t, iggytest.RealCluster(t).Address())
+	f := newProxied(t, iggytest.RealCluster(t, iggytest.At(iggytest.V09)).Address())
 	f.send("first") // an empty log has no barrier that finds its primary, so only writer epochs protect it
 	retryBeforeLateSends(f)
 }
@@ -175,7 +173,7 @@ func TestLateDeletionKeepsRecreatedTopic(t *testing.T) { eachProxied(t, recreate
 
 func TestLateDeletionKeepsRecreatedTopicOfCluster(t *testing.T) {
 	t.Parallel()
-	iggytest.EachCluster(t, func(t *testing.T, c iggytest.Cluster) { recreateBeforeLateDeletion(newProxied(t, c.Address())) })
+	iggytest.EachClusterAt(t, iggytest.V09, func(t *testing.T, c iggytest.Cluster) { recreateBeforeLateDeletion(newProxied(t, c.Address())) })
 }
 
 func TestLatePartitionsAreNotAddedTwice(t *testing.T) {
