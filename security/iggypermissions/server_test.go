@@ -11,7 +11,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/apache/iggy/foreign/go/client/tcp"
 	iggcon "github.com/apache/iggy/foreign/go/contracts"
 	ierror "github.com/apache/iggy/foreign/go/errors"
 	"github.com/stretchr/testify/require"
@@ -23,6 +22,7 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/iggytest"
 	"github.com/iggykafka/gateway/core/security"
 	"github.com/iggykafka/gateway/core/topicconfig"
+	"github.com/iggykafka/gateway/internal/test/sdktest"
 )
 
 func TestMain(m *testing.M) { iggytest.Main(m) }
@@ -48,17 +48,6 @@ func store(t *testing.T, address string, change func(*iggy.Config)) *iggy.Store 
 	require.NoError(t, s.Start(t.Context()))
 	t.Cleanup(func() { require.NoError(t, s.Close()) })
 	return s
-}
-
-// sdk returns a client that is logged in as a user.
-func sdk(t *testing.T, server iggytest.Server, user, password string) iggcon.Client {
-	t.Helper()
-	c, err := tcp.NewIggyTcpClient(tcp.WithServerAddress(iggytest.SDKAddress(t, server)))
-	require.NoError(t, err)
-	t.Cleanup(func() { _ = c.Close() })
-	_, err = c.LoginUser(user, password)
-	require.NoError(t, err)
-	return c
 }
 
 func id[T uint32 | string](t *testing.T, value T) iggcon.Identifier {
@@ -142,14 +131,14 @@ func TestTheServerDecidesTheSame(t *testing.T) {
 			stream, topic = int(place.Stream), int(place.Topic)
 		}
 	}
-	root, a := sdk(t, server, iggytest.Username, iggytest.Password), open(t, fixedPlaces{s, at})
+	root, a := sdktest.Root(t, server), open(t, fixedPlaces{s, at})
 	n := 0
 	for name, permissions := range permissionsOf(stream, topic) {
 		n++
 		user := fmt.Sprint("user", n)
-		_, err := root.CreateUser(user, "secret", iggcon.Active, permissions)
+		_, err := root.CreateUser(t.Context(), user, "secret", iggcon.Active, permissions, nil)
 		require.NoError(t, err)
-		u := native{t, sdk(t, server, user, "secret"), root, user}
+		u := native{t, sdktest.Connect(t, server, user, "secret"), root, user}
 		for _, topic := range []string{"t", "other"} {
 			for op, may := range u.topic(topic) {
 				require.Equal(t, may, a.may(t, user, op, kmsg.ACLResourceTypeTopic, topic), "%s: %s %s", name, op, topic)
@@ -173,8 +162,8 @@ func (s fixedPlaces) Places(context.Context) (iggy.Places, error) { return s.at,
 // native is a user that makes requests with Iggy's own protocol.
 type native struct {
 	*testing.T
-	iggcon.Client
-	root iggcon.Client
+	sdktest.Client
+	root sdktest.Client
 	user string
 }
 
@@ -191,16 +180,16 @@ func (u native) may(err error) bool {
 
 func (u native) topic(name string) map[kmsg.ACLOperation]bool {
 	u.Helper()
-	stream, topic, zero := id(u.T, "kafka"), id(u.T, name), uint32(0)
-	_, polled := u.PollMessages(stream, topic, iggcon.NewSingleConsumer(id(u.T, uint32(1))), iggcon.FirstPollingStrategy(), 1, false, &zero)
+	stream, topic := id(u.T, "kafka"), id(u.T, name)
+	_, polled := u.PollMessages(u.Context(), stream, topic, 0, iggcon.DefaultConsumer(), iggcon.FirstPollingStrategy(), sdktest.UpTo(1))
 	message, err := iggcon.NewIggyMessage([]byte("x"))
 	require.NoError(u, err)
-	sent := u.SendMessages(stream, topic, iggcon.PartitionId(0), []iggcon.IggyMessage{message})
-	_, shown := u.GetTopic(stream, topic)
-	updated := u.UpdateTopic(stream, topic, name, iggcon.CompressionAlgorithmNone, iggcon.IggyExpiryNeverExpire, 1<<62, nil)
-	grown := u.CreatePartitions(stream, topic, 1)
+	_, sent := u.SendMessages(u.Context(), stream, topic, iggcon.PartitionId(0), []iggcon.IggyMessage{message})
+	_, shown := u.GetTopic(u.Context(), stream, topic)
+	updated := u.UpdateTopic(u.Context(), stream, topic, iggcon.TopicUpdate{Name: &name, MaxTopicSize: new(uint64(1 << 62))})
+	grown := u.CreatePartitions(u.Context(), stream, topic, 1)
 	require.Equal(u, u.may(updated), u.may(grown))
-	_, made := u.CreateTopic(stream, u.user+name, 1, iggcon.CompressionAlgorithmNone, iggcon.IggyExpiryNeverExpire, 1<<62, nil)
+	_, made := u.CreateTopic(u.Context(), stream, u.user+name, sdktest.Durable(1))
 	return map[kmsg.ACLOperation]bool{
 		kmsg.ACLOperationRead:            u.may(polled),
 		kmsg.ACLOperationWrite:           u.may(sent),
@@ -216,16 +205,16 @@ func (u native) topic(name string) map[kmsg.ACLOperation]bool {
 // mayDelete deletes a topic and recreates it, which gives it the same ID.
 func (u native) mayDelete(stream, topic iggcon.Identifier, name string) bool {
 	u.Helper()
-	if !u.may(u.DeleteTopic(stream, topic)) {
+	if !u.may(u.DeleteTopic(u.Context(), stream, topic)) {
 		return false
 	}
-	_, err := u.root.CreateTopic(stream, name, 1, iggcon.CompressionAlgorithmNone, iggcon.IggyExpiryNeverExpire, 1<<62, nil)
+	_, err := u.root.CreateTopic(u.Context(), stream, name, sdktest.Durable(1))
 	require.NoError(u, err)
 	return true
 }
 
 func (u native) servers() map[kmsg.ACLOperation]bool {
-	_, err := u.GetStats()
+	_, err := u.GetStats(u.Context())
 	reads := u.may(err)
 	return map[kmsg.ACLOperation]bool{kmsg.ACLOperationDescribe: reads, kmsg.ACLOperationDescribeConfigs: reads}
 }
@@ -235,9 +224,9 @@ func TestReadUsers(t *testing.T) {
 	t.Parallel()
 	iggytest.Each(t, func(t *testing.T, start iggytest.Start) {
 		server := start(t, iggytest.NoFsync())
-		root := sdk(t, server, iggytest.Username, iggytest.Password)
+		root := sdktest.Root(t, server)
 		permissions := &iggcon.Permissions{Global: iggcon.GlobalPermissions{ManageStreams: true}}
-		_, err := root.CreateUser("gateway", "secret", iggcon.Active, permissions)
+		_, err := root.CreateUser(t.Context(), "gateway", "secret", iggcon.Active, permissions, nil)
 		require.NoError(t, err)
 		s := store(t, server.Address(), func(c *iggy.Config) { c.Username, c.Password = "gateway", "secret" })
 		a := open(t, s)
@@ -247,7 +236,7 @@ func TestReadUsers(t *testing.T) {
 		require.ErrorContains(t, err, "rejected the gateway's request for user permissions")
 
 		permissions.Global.ReadUsers = true
-		require.NoError(t, root.UpdatePermissions(id(t, "gateway"), permissions))
+		require.NoError(t, root.UpdatePermissions(t.Context(), id(t, "gateway"), permissions))
 		require.NoError(t, a.Check(t.Context()))
 		require.Eventually(t, func() bool {
 			return a.may(t, iggytest.Username, kmsg.ACLOperationRead, kmsg.ACLResourceTypeTopic, "t")
@@ -275,26 +264,26 @@ func TestUsersChange(t *testing.T) {
 				elsewhere = int(number)
 			}
 		}
-		root, a := sdk(t, server, iggytest.Username, iggytest.Password), open(t, s)
+		root, a := sdktest.Root(t, server), open(t, s)
 		reads := func(topic string) bool {
 			return a.may(t, "alice", kmsg.ACLOperationRead, kmsg.ACLResourceTypeTopic, topic)
 		}
 		require.False(t, reads("mine"))
-		_, err = root.CreateUser("alice", "secret", iggcon.Active, nil)
+		_, err = root.CreateUser(t.Context(), "alice", "secret", iggcon.Active, nil, nil)
 		require.NoError(t, err)
 		require.False(t, reads("mine"))
 		streams := map[int]*iggcon.StreamPermissions{elsewhere: {PollMessages: true}}
-		require.NoError(t, root.UpdatePermissions(id(t, "alice"), &iggcon.Permissions{Streams: streams}))
+		require.NoError(t, root.UpdatePermissions(t.Context(), id(t, "alice"), &iggcon.Permissions{Streams: streams}))
 		require.True(t, reads("mapped"), "the map counts")
 		require.False(t, reads("mine"))
-		require.NoError(t, root.UpdatePermissions(id(t, "alice"), &iggcon.Permissions{Global: iggcon.GlobalPermissions{PollMessages: true}}))
+		require.NoError(t, root.UpdatePermissions(t.Context(), id(t, "alice"), &iggcon.Permissions{Global: iggcon.GlobalPermissions{PollMessages: true}}))
 		require.True(t, reads("mine"))
 		inactive, active := iggcon.Inactive, iggcon.Active
-		require.NoError(t, root.UpdateUser(id(t, "alice"), nil, &inactive))
+		require.NoError(t, root.UpdateUser(t.Context(), id(t, "alice"), iggcon.UserUpdate{Status: &inactive}))
 		require.False(t, reads("mine"))
-		require.NoError(t, root.UpdateUser(id(t, "alice"), nil, &active))
+		require.NoError(t, root.UpdateUser(t.Context(), id(t, "alice"), iggcon.UserUpdate{Status: &active}))
 		require.True(t, reads("mine"))
-		require.NoError(t, root.DeleteUser(id(t, "alice")))
+		require.NoError(t, root.DeleteUser(t.Context(), id(t, "alice")))
 		require.False(t, reads("mine"))
 		_, err = s.User(t.Context(), "alice")
 		require.ErrorIs(t, err, iggy.ErrNoUser)
@@ -319,8 +308,8 @@ func TestServerAway(t *testing.T) {
 		require.True(t, reads(iggytest.Username))
 		require.False(t, reads("nobody"))
 		server.Start()
-		root := sdk(t, server, iggytest.Username, iggytest.Password)
-		_, err := root.CreateUser("alice", "secret", iggcon.Active, &iggcon.Permissions{Global: iggcon.GlobalPermissions{PollMessages: true}})
+		root := sdktest.Root(t, server)
+		_, err := root.CreateUser(t.Context(), "alice", "secret", iggcon.Active, &iggcon.Permissions{Global: iggcon.GlobalPermissions{PollMessages: true}}, nil)
 		require.NoError(t, err)
 		require.Eventually(t, func() bool { return reads("alice") }, soon, tick)
 	})
@@ -337,11 +326,11 @@ func TestPermissionsFollowPatterns(t *testing.T) {
 			_, err := s.CreateTopic(t.Context(), backend.NewTopic{Name: name, Partitions: 1})
 			require.NoError(t, err)
 		}
-		root, a := sdk(t, server, iggytest.Username, iggytest.Password), open(t, s)
+		root, a := sdktest.Root(t, server), open(t, s)
 		for stream, readable := range map[string][]string{"shop": {"shop.orders", "shop.later"}, "kafka": {"shop.salaries", "orders"}} {
-			found, err := root.GetStream(id(t, stream))
+			found, err := root.GetStream(t.Context(), id(t, stream))
 			require.NoError(t, err)
-			_, err = root.CreateUser(stream, "secret", iggcon.Active, &iggcon.Permissions{Streams: map[int]*iggcon.StreamPermissions{int(found.Id): {PollMessages: true}}})
+			_, err = root.CreateUser(t.Context(), stream, "secret", iggcon.Active, &iggcon.Permissions{Streams: map[int]*iggcon.StreamPermissions{int(found.Id): {PollMessages: true}}}, nil)
 			require.NoError(t, err)
 			for _, topic := range []string{"shop.orders", "shop.later", "shop.salaries", "orders"} {
 				require.Equal(t, slices.Contains(readable, topic), a.may(t, stream, kmsg.ACLOperationRead, kmsg.ACLResourceTypeTopic, topic), "%s reads %s", stream, topic)

@@ -5,14 +5,11 @@ package native
 import (
 	"context"
 	"fmt"
-	"io"
-	"log"
 	"strings"
 	"sync"
 	"testing"
 	"time"
 
-	"github.com/apache/iggy/foreign/go/client/tcp"
 	iggcon "github.com/apache/iggy/foreign/go/contracts"
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -21,17 +18,15 @@ import (
 
 	"github.com/iggykafka/gateway/app/gatewaytest"
 	"github.com/iggykafka/gateway/core/backend/iggy/iggytest"
+	"github.com/iggykafka/gateway/internal/test/sdktest"
 )
 
-func TestMain(m *testing.M) {
-	log.SetOutput(io.Discard) // the SDK tells the standard log about every login
-	goleak.VerifyTestMain(m)
-}
+func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 // both is a gateway, the Iggy server behind it, and a client of each kind.
 type both struct {
 	*testing.T
-	iggy  *tcp.IggyTcpClient
+	iggy  sdktest.Client
 	kafka *kgo.Client
 	addr  string
 }
@@ -42,12 +37,7 @@ func start(t *testing.T, opts ...kgo.Opt) *both {
 	t.Parallel()
 	server := iggytest.Real(t)
 	b := &both{T: t, addr: gatewaytest.Start(t, gatewaytest.Iggy(server.Address(), stream))}
-	var err error
-	b.iggy, err = tcp.NewIggyTcpClient(tcp.WithServerAddress(iggytest.SDKAddress(t, server)))
-	require.NoError(t, err)
-	t.Cleanup(func() { require.NoError(t, b.iggy.Close()) })
-	_, err = b.iggy.LoginUser(iggytest.Username, iggytest.Password)
-	require.NoError(t, err)
+	b.iggy = sdktest.Root(t, server)
 	b.kafka = b.client(append(opts, kgo.RecordPartitioner(kgo.ManualPartitioner()))...)
 	return b
 }
@@ -77,13 +67,14 @@ func name(s string) iggcon.Identifier {
 // send writes messages with the SDK.
 func (b *both) send(topic string, partition uint32, messages ...iggcon.IggyMessage) {
 	b.Helper()
-	require.NoError(b, b.iggy.SendMessages(name(stream), name(topic), iggcon.PartitionId(partition), messages))
+	_, err := b.iggy.SendMessages(b.Context(), name(stream), name(topic), iggcon.PartitionId(partition), messages)
+	require.NoError(b, err)
 }
 
 // poll reads a partition from its start with the SDK.
 func (b *both) poll(topic string, partition uint32) []iggcon.IggyMessage {
 	b.Helper()
-	polled, err := b.iggy.PollMessages(name(stream), name(topic), iggcon.DefaultConsumer(), iggcon.OffsetPollingStrategy(0), 10_000, false, &partition)
+	polled, err := b.iggy.PollMessages(b.Context(), name(stream), name(topic), partition, iggcon.DefaultConsumer(), iggcon.OffsetPollingStrategy(0), sdktest.UpTo(10_000))
 	require.NoError(b, err)
 	return polled.Messages
 }
@@ -132,7 +123,7 @@ func TestKafkaReadsNative(t *testing.T) {
 // A topic that the SDK makes is a Kafka topic, and goes with it.
 func TestTopicsOfNativeClients(t *testing.T) {
 	b := start(t)
-	_, err := b.iggy.CreateTopic(name(stream), "made-natively", 3, iggcon.CompressionAlgorithmNone, iggcon.IggyExpiryNeverExpire, 1<<63, nil)
+	_, err := b.iggy.CreateTopic(b.Context(), name(stream), "made-natively", sdktest.Durable(3))
 	require.NoError(t, err)
 	b.send("made-natively", 2, message(t, "x"))
 	require.Equal(t, "x", string(b.consume("made-natively", 2, 1)[0].Value))
@@ -140,12 +131,12 @@ func TestTopicsOfNativeClients(t *testing.T) {
 	described, err := admin.ListTopics(b.Context(), "made-natively")
 	require.NoError(t, err)
 	require.Len(t, described["made-natively"].Partitions, 3)
-	require.NoError(t, b.iggy.CreatePartitions(name(stream), name("made-natively"), 2))
+	require.NoError(t, b.iggy.CreatePartitions(b.Context(), name(stream), name("made-natively"), 2))
 	require.Eventually(t, func() bool {
 		described, err := admin.ListTopics(b.Context(), "made-natively")
 		return err == nil && len(described["made-natively"].Partitions) == 5
 	}, time.Minute, 50*time.Millisecond, "partitions that the SDK added are seen")
-	require.NoError(t, b.iggy.DeleteTopic(name(stream), name("made-natively")))
+	require.NoError(t, b.iggy.DeleteTopic(b.Context(), name(stream), name("made-natively")))
 	require.Eventually(t, func() bool {
 		all, err := admin.ListTopics(b.Context())
 		return err == nil && !all.Has("made-natively")

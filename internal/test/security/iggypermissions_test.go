@@ -5,7 +5,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/apache/iggy/foreign/go/client/tcp"
 	iggcon "github.com/apache/iggy/foreign/go/contracts"
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -19,6 +18,7 @@ import (
 	"github.com/iggykafka/gateway/app/gatewaytest"
 	"github.com/iggykafka/gateway/core/backend/iggy/iggytest"
 	"github.com/iggykafka/gateway/core/server"
+	"github.com/iggykafka/gateway/internal/test/sdktest"
 	"github.com/iggykafka/gateway/security/iggypermissions"
 )
 
@@ -27,7 +27,7 @@ type permissionsBox struct {
 	*testing.T
 	server iggytest.Server
 	addr   string
-	root   iggcon.Client
+	root   sdktest.Client
 }
 
 // withIggyPermissions runs a test with a gateway over the stand-in and one over the real server.
@@ -36,7 +36,7 @@ func withIggyPermissions(t *testing.T, test func(*permissionsBox)) {
 	iggytest.Each(t, func(t *testing.T, start iggytest.Start) {
 		t.Parallel()
 		b := &permissionsBox{T: t, server: start(t, iggytest.NoFsync())}
-		b.root = rootClient(t, b.server)
+		b.root = sdktest.Root(t, b.server)
 		gatewaytest.Start(t, gatewaytest.Iggy(b.server.Address(), "kafka"),
 			gatewaytest.Listener("secure", server.ListenerConfig{Protocol: "SASL_PLAINTEXT"}, &b.addr),
 			gatewaytest.Config(func(c *app.Config) {
@@ -50,7 +50,7 @@ func withIggyPermissions(t *testing.T, test func(*permissionsBox)) {
 
 func (b *permissionsBox) user(name string, p *iggcon.Permissions) {
 	b.Helper()
-	_, err := b.root.CreateUser(name, "secret-"+name, iggcon.Active, p)
+	_, err := b.root.CreateUser(b.Context(), name, "secret-"+name, iggcon.Active, p, nil)
 	require.NoError(b, err)
 }
 
@@ -86,9 +86,9 @@ func TestIggyPermissions(t *testing.T) {
 			_, err := maker.CreateTopic(ctx, 1, 1, nil, name)
 			require.NoError(b, err)
 		}
-		stream, err := b.root.GetStream(identifier(b.T, "kafka"))
+		stream, err := b.root.GetStream(b.Context(), identifier(b.T, "kafka"))
 		require.NoError(b, err)
-		open, err := b.root.GetTopic(identifier(b.T, "kafka"), identifier(b.T, "open"))
+		open, err := b.root.GetTopic(b.Context(), identifier(b.T, "kafka"), identifier(b.T, "open"))
 		require.NoError(b, err)
 		on := func(p iggcon.TopicPermissions) *iggcon.Permissions {
 			return &iggcon.Permissions{Streams: map[int]*iggcon.StreamPermissions{
@@ -137,9 +137,9 @@ func TestIggyPermissions(t *testing.T) {
 			return nobody.ProduceSync(ctx, &kgo.Record{Topic: "closed", Value: []byte("x")}).FirstErr()
 		}
 		require.ErrorIs(b, try(), kerr.TopicAuthorizationFailed)
-		require.NoError(b, b.root.UpdatePermissions(identifier(b.T, "nobody"), &iggcon.Permissions{Global: iggcon.GlobalPermissions{SendMessages: true}}))
+		require.NoError(b, b.root.UpdatePermissions(b.Context(), identifier(b.T, "nobody"), &iggcon.Permissions{Global: iggcon.GlobalPermissions{SendMessages: true}}))
 		require.Eventually(b, func() bool { return try() == nil }, patience, 100*time.Millisecond)
-		require.NoError(b, b.root.DeleteUser(identifier(b.T, "nobody")))
+		require.NoError(b, b.root.DeleteUser(b.Context(), identifier(b.T, "nobody")))
 		require.Eventually(b, func() bool { return try() != nil }, patience, 100*time.Millisecond)
 	})
 }
@@ -195,17 +195,6 @@ func TestOtherLogins(t *testing.T) {
 		require.NoError(b, send("alice"))
 		require.ErrorIs(b, send("mallory"), kerr.TopicAuthorizationFailed)
 	})
-}
-
-// rootClient returns an SDK client of the server's root user.
-func rootClient(t *testing.T, server iggytest.Server) iggcon.Client {
-	t.Helper()
-	c, err := tcp.NewIggyTcpClient(tcp.WithServerAddress(iggytest.SDKAddress(t, server)))
-	require.NoError(t, err)
-	t.Cleanup(func() { _ = c.Close() })
-	_, err = c.LoginUser(iggytest.Username, iggytest.Password)
-	require.NoError(t, err)
-	return c
 }
 
 func identifier(t *testing.T, name string) iggcon.Identifier {

@@ -3,6 +3,7 @@ package security
 import (
 	"context"
 	"fmt"
+	"net"
 	"testing"
 	"time"
 
@@ -21,6 +22,7 @@ import (
 	"github.com/iggykafka/gateway/app/gatewaytest"
 	"github.com/iggykafka/gateway/core/backend/iggy/iggytest"
 	"github.com/iggykafka/gateway/core/server"
+	"github.com/iggykafka/gateway/internal/test/sdktest"
 )
 
 const tick = 50 * time.Millisecond
@@ -30,7 +32,7 @@ type usersBox struct {
 	*testing.T
 	server iggytest.Server
 	addr   string
-	root   iggcon.Client
+	root   sdktest.Client
 	logs   *observer.ObservedLogs
 }
 
@@ -41,7 +43,7 @@ func withIggyUsers(t *testing.T, change func(*app.Config), test func(*usersBox))
 		t.Parallel()
 		core, logs := observer.New(zapcore.DebugLevel)
 		b := &usersBox{T: t, server: start(t, iggytest.NoFsync()), logs: logs}
-		b.root = rootClient(b.T, b.server)
+		b.root = sdktest.Root(b.T, b.server)
 		gatewaytest.Start(t, gatewaytest.Iggy(b.server.Address(), "kafka"),
 			gatewaytest.Listener("secure", server.ListenerConfig{Protocol: "SASL_PLAINTEXT"}, &b.addr),
 			fx.Decorate(func(*zap.Logger) *zap.Logger { return zap.New(core) }),
@@ -80,7 +82,7 @@ func (b *usersBox) refused(user, password string) {
 func TestUsersLogIn(t *testing.T) {
 	withIggyUsers(t, nil, func(b *usersBox) {
 		b.refused("alice", "secret")
-		_, err := b.root.CreateUser("alice", "secret", iggcon.Active, nil)
+		_, err := b.root.CreateUser(b.Context(), "alice", "secret", iggcon.Active, nil, nil)
 		require.NoError(b, err)
 		require.NoError(b, b.login("alice", "secret"))
 		require.NoError(b, b.login("alice", "secret"))
@@ -92,7 +94,7 @@ func TestUsersLogIn(t *testing.T) {
 		b.refused("001", "secret") // which Iggy takes for alice
 		b.refused("+01", "secret")
 
-		require.NoError(b, b.root.ChangePassword(identifier(b.T, "alice"), "secret", "changed"))
+		require.NoError(b, b.root.ChangePassword(b.Context(), identifier(b.T, "alice"), "secret", "changed"))
 		require.NoError(b, b.login("alice", "changed"), "at once")
 		b.refused("alice", "secret")
 		stops := func() {
@@ -101,11 +103,11 @@ func TestUsersLogIn(t *testing.T) {
 			b.refused("alice", "changed")
 		}
 		inactive, active := iggcon.Inactive, iggcon.Active
-		require.NoError(b, b.root.UpdateUser(identifier(b.T, "alice"), nil, &inactive))
+		require.NoError(b, b.root.UpdateUser(b.Context(), identifier(b.T, "alice"), iggcon.UserUpdate{Status: &inactive}))
 		stops()
-		require.NoError(b, b.root.UpdateUser(identifier(b.T, "alice"), nil, &active))
+		require.NoError(b, b.root.UpdateUser(b.Context(), identifier(b.T, "alice"), iggcon.UserUpdate{Status: &active}))
 		require.NoError(b, b.login("alice", "changed"))
-		require.NoError(b, b.root.DeleteUser(identifier(b.T, "alice")))
+		require.NoError(b, b.root.DeleteUser(b.Context(), identifier(b.T, "alice")))
 		stops()
 
 		audit := b.logs.FilterLoggerName("audit").FilterMessageSnippet("login").All()
@@ -132,7 +134,7 @@ func TestServerAwayAtLogin(t *testing.T) {
 		c.SASL.Iggy.CacheTime, c.SASL.Iggy.Timeout = time.Hour, 5*time.Second
 	}, func(b *usersBox) {
 		for _, user := range []string{"alice", "bob", "carol"} {
-			_, err := b.root.CreateUser(user, "secret", iggcon.Active, nil)
+			_, err := b.root.CreateUser(b.Context(), user, "secret", iggcon.Active, nil, nil)
 			require.NoError(b, err)
 		}
 		// On a busy machine, any check can exceed the short timeout.
@@ -152,7 +154,7 @@ func TestServerAwayAtLogin(t *testing.T) {
 		b.server.Resume()
 		require.Eventually(b, func() bool { return b.login("bob", "secret") == nil }, patience, tick)
 		b.server.Kill()
-		_, err := b.root.GetStats()
+		_, err := net.Dial("tcp", b.server.Address())
 		require.Error(b, err)
 		require.NoError(b, b.login("alice", "secret"), "it is remembered")
 		unknown("carol")

@@ -32,7 +32,7 @@ func goldenBatch(t *testing.T, d *datadriven.TestData) string {
 		b = b.Transactional()
 	}
 	m := fromBatch(t, b.Batch(t))[0]
-	raw := wire(&m)
+	raw := wire(t, &m)
 	got := unwire(t, raw)
 	return "message\n" + show(&m) + "bytes " + abbreviated(raw) + "\nrecord\n" + readBack(&got) + served(t, got)
 }

@@ -4,8 +4,6 @@
 // Each file in testdata has a record, the bytes of its message, and what is read back.
 //
 // This package is for the Iggy backend, and for native Iggy programs that read or write the gateway's records.
-// It also compiles with the Go SDK for Iggy 0.9. The Iggy backend needs the SDK at v0.8.0, so a program
-// that uses the newer one must not be in the same module as a gateway or its tests.
 //
 // The paths that carry data are [Stream], from a producer's batch to a request, and
 // [Batcher], from a response to batches for consumers. Both copy a record's value once

@@ -3,10 +3,12 @@ package message_test
 import (
 	"bytes"
 	"crypto/sha256"
+	"encoding/binary"
 	"encoding/hex"
 	"errors"
 	"fmt"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -73,24 +75,27 @@ func goldenRecord(t *testing.T, d *datadriven.TestData) string {
 		require.ErrorIs(t, err, message.ErrTooLarge)
 		return err.Error() + "\n"
 	}
-	raw := wire(&m)
+	raw := wire(t, &m)
 	got := unwire(t, raw)
-	require.Equal(t, raw, wire(&got))
+	require.Equal(t, raw, wire(t, &got))
 	got.Header.Timestamp = serverTime
 	return "message\n" + show(&m) + "bytes " + abbreviated(raw) + "\nrecord\n" + readBack(&got)
 }
 
-// wire is a message as the SDK sends it.
-func wire(m *message.Message) []byte {
-	return append(append(m.Header.ToBytes(), m.Payload...), m.UserHeaders...)
+// wire returns the fields of a message's header in their order, its payload and its user headers.
+func wire(t *testing.T, m *message.Message) []byte {
+	header, err := binary.Append(nil, binary.LittleEndian, m.Header)
+	require.NoError(t, err)
+	return slices.Concat(header, m.Payload, m.UserHeaders)
 }
 
 func unwire(t *testing.T, raw []byte) message.Message {
-	h, err := iggcon.MessageHeaderFromBytes(raw[:iggcon.MessageHeaderSize])
+	var h iggcon.MessageHeader
+	size, err := binary.Decode(raw, binary.LittleEndian, &h)
 	require.NoError(t, err)
-	body := raw[iggcon.MessageHeaderSize:]
+	body := raw[size:]
 	require.Len(t, body, int(h.PayloadLength+h.UserHeaderLength))
-	return message.Message{Header: *h, Payload: body[:h.PayloadLength], UserHeaders: body[h.PayloadLength:]}
+	return message.Message{Header: h, Payload: body[:h.PayloadLength], UserHeaders: body[h.PayloadLength:]}
 }
 
 // show prints a message part by part; a user header a line.

@@ -35,8 +35,7 @@ const (
 	MaxUserHeaders = 100_000
 	// maxField is the maximum length of a user header's name or value. Neither may be empty.
 	maxField = 255
-	// fixedHeaderSize is the size of a message's fixed header. The SDK for Iggy 0.9 has no constant for it,
-	// and native programs must be able to compile this package with that SDK.
+	// fixedHeaderSize is the size of a message's fixed header.
 	fixedHeaderSize = 64
 	// Overhead is what a message adds to a request besides its payload and its user headers: its fixed header,
 	// and its 16-byte entry in the request's index.

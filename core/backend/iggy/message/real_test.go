@@ -7,8 +7,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/apache/iggy/foreign/go/client"
-	"github.com/apache/iggy/foreign/go/client/tcp"
 	iggcon "github.com/apache/iggy/foreign/go/contracts"
 	ierror "github.com/apache/iggy/foreign/go/errors"
 	"github.com/stretchr/testify/require"
@@ -16,46 +14,40 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/iggytest"
 	"github.com/iggykafka/gateway/core/backend/iggy/message"
 	"github.com/iggykafka/gateway/core/record/recordtest"
+	"github.com/iggykafka/gateway/internal/test/sdktest"
 )
 
-// log is a partition of a real server, and the SDK's client that talks to it.
+// log is a partition of a real server, and a native client that talks to it.
 type log struct {
 	t      *testing.T
-	client iggcon.Client
+	client sdktest.Client
 	topic  iggcon.Identifier
 }
 
 func connect(t *testing.T, server *iggytest.Process) log {
-	c, err := client.NewIggyClient(client.WithTcp(tcp.WithServerAddress(server.Address())))
-	require.NoError(t, err)
-	t.Cleanup(func() { _ = c.Close() })
-	_, err = c.LoginUser(iggytest.Username, iggytest.Password)
-	require.NoError(t, err)
 	name, err := iggcon.NewIdentifier("message")
 	require.NoError(t, err)
-	return log{t, c, name}
+	return log{t, sdktest.Root(t, server), name}
 }
 
 func realLog(t *testing.T) (log, *iggytest.Process) {
 	server := iggytest.Real(t, iggytest.At(iggytest.V08), iggytest.NoFsync())
 	l := connect(t, server)
-	_, err := l.client.CreateStream("message")
+	_, err := l.client.CreateStream(l.t.Context(), "message", nil)
 	require.NoError(t, err)
-	_, err = l.client.CreateTopic(l.topic, "message", 1, iggcon.CompressionAlgorithmNone, iggcon.IggyExpiryNeverExpire, math.MaxUint64, nil)
+	_, err = l.client.CreateTopic(l.t.Context(), l.topic, "message", sdktest.Durable(1))
 	require.NoError(t, err)
 	return l, server
 }
 
 func (l log) send(messages ...message.Message) error {
-	return l.client.SendMessages(l.topic, l.topic, iggcon.PartitionId(0), messages)
+	_, err := l.client.SendMessages(l.t.Context(), l.topic, l.topic, iggcon.PartitionId(0), messages)
+	return err
 }
 
 func (l log) poll(from, count int) []message.Message {
-	consumer, err := iggcon.NewIdentifier(uint32(1))
-	require.NoError(l.t, err)
-	partition := uint32(0)
-	polled, err := l.client.PollMessages(l.topic, l.topic, iggcon.NewSingleConsumer(consumer), iggcon.OffsetPollingStrategy(uint64(from)),
-		uint32(count), false, &partition)
+	polled, err := l.client.PollMessages(l.t.Context(), l.topic, l.topic, 0, iggcon.DefaultConsumer(), iggcon.OffsetPollingStrategy(uint64(from)),
+		sdktest.UpTo(uint32(count)))
 	require.NoError(l.t, err)
 	return polled.Messages
 }

@@ -159,7 +159,7 @@ func (c *Catalog) create(ctx context.Context, at driver.Topic, settings driver.T
 // Kafka has no code for.
 func (c *Catalog) changeError(topic string, err error) error {
 	switch code := driver.Code(err); {
-	case code == ierror.TopicNameAlreadyExistsCode || code == ierror.TopicIdAlreadyExistsCode:
+	case code == ierror.TopicNameAlreadyExistsCode:
 		return backend.ErrTopicExists
 	case code == driver.CodeTooManyTopics:
 		return fmt.Errorf("%w: the Iggy stream is full; delete topics, or map this one to another stream with iggy.topic_map: %w", backend.ErrTooManyTopics, err)

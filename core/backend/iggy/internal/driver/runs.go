@@ -13,7 +13,7 @@ import (
 )
 
 // Layout is a server's wire format for the messages of a send. In every layout, a message is a
-// header of at most iggcon.MessageHeaderSize bytes, its payload and its user headers.
+// header of at most maxMessageHeader bytes, its payload and its user headers.
 type Layout interface {
 	// Append encodes a message. The driver fills in what depends on the whole request.
 	Append(b []byte, m *iggcon.IggyMessage) []byte
@@ -43,13 +43,12 @@ type RunEntry struct {
 }
 
 const (
-	smallestRun = 1 << 10
+	// maxMessageHeader is the size of the largest message header of any Layout.
+	maxMessageHeader = 64
+	smallestRun      = 1 << 10
 	// recordGrowth estimates how many bytes longer a message is than its Kafka record. It allows for the message
 	// header, and for the user headers of a transactional record with a key and a writer epoch.
-	//
-	// The SDK for Iggy 0.9 has no MessageHeaderSize, so this package does not compile with it. Do not just
-	// replace the constant: that SDK decodes Iggy 0.8's list of topics as empty, without an error.
-	recordGrowth = iggcon.MessageHeaderSize + 128
+	recordGrowth = maxMessageHeader + 128
 	// maxExpectedRun limits the memory that is reserved in advance on the basis of a batch's record count.
 	maxExpectedRun = 4 << 20
 )
@@ -108,7 +107,7 @@ func EncodeBatch(ctx context.Context, layout Layout, b record.Batch, limits mess
 
 // encodedSize is an upper bound for the size of a message in any layout.
 func encodedSize(m *iggcon.IggyMessage) int {
-	return iggcon.MessageHeaderSize + len(m.Payload) + len(m.UserHeaders)
+	return maxMessageHeader + len(m.Payload) + len(m.UserHeaders)
 }
 
 // Append adds a copy of a message.

@@ -96,6 +96,14 @@ type TopicInfo struct {
 	PartialCounts bool
 }
 
+// SameTopic reports whether two descriptions of a topic are equal. It ignores the SDK's maps of options, which no driver
+// fills.
+func SameTopic(a, b iggcon.Topic) bool {
+	return a.Id == b.Id && a.CreatedAt == b.CreatedAt && a.Name == b.Name && a.PartitionsCount == b.PartitionsCount &&
+		a.Size == b.Size && a.MessagesCount == b.MessagesCount &&
+		a.MessageExpiry == b.MessageExpiry && a.MaxTopicSize == b.MaxTopicSize && a.CompressionAlgorithm == b.CompressionAlgorithm
+}
+
 // TopicDetails describes a topic and its partitions.
 type TopicDetails struct {
 	TopicInfo

@@ -1,9 +1,6 @@
 // Package v08 is the driver for Iggy 0.8. It supplies that server's protocol to the connection
 // pool, and holds the workarounds for its faults.
 //
-// Iggy's Go SDK has no deadlines, does not reconnect, and cannot cancel a call to an unresponsive server. The
-// driver therefore uses only the SDK's types and response decoders.
-//
 // Iggy 0.8.0 reuses the IDs of topics and users, so the driver uses names. An update with max_topic_size 0 deletes
 // sealed segments, so the driver never sends 0.
 //

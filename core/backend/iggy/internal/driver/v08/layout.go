@@ -13,13 +13,10 @@ import (
 //
 //	u64 checksum · 16-byte ID · u64 offset · u64 append time · u64 origin time
 //	u32 length of user headers · u32 length of payload · u64 reserved · payload · user headers
-//
-// The SDK's codecs do not fit. Its encoder copies every message twice, and its decoder drops a
-// last message without a payload.
 type Layout struct{}
 
 const (
-	messageHead = iggcon.MessageHeaderSize
+	messageHead = 64
 	// polledHead begins the response to a poll: u32 partition · u64 current offset · u32 count.
 	polledHead = 4 + 8 + 4
 )

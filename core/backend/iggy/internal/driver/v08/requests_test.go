@@ -1,10 +1,13 @@
 package v08_test
 
 import (
+	"encoding/hex"
 	"maps"
-	"math"
 	"net"
+	"os"
 	"slices"
+	"strconv"
+	"strings"
 	"sync"
 	"testing"
 
@@ -14,9 +17,10 @@ import (
 
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
+	"github.com/iggykafka/gateway/internal/test/wiretest"
 )
 
-// Every request has the bytes that the SDK sends.
+// Every request has the bytes that Iggy's SDK for this server sends.
 func TestRequestsAreThoseOfTheSDK(t *testing.T) {
 	t.Parallel()
 	var mu sync.Mutex
@@ -50,30 +54,13 @@ func TestRequestsAreThoseOfTheSDK(t *testing.T) {
 		delete(last, cmdCluster)
 		return maps.Clone(last)
 	}
-	where, partition, replicas := driver.Topic{Stream: "a stream", Name: "t"}, uint32(1<<20), uint8(3)
+	where, partition := driver.Topic{Stream: "a stream", Name: "t"}, uint32(1<<20)
 	messages := []iggcon.IggyMessage{
 		{Header: iggcon.MessageHeader{Id: iggcon.MessageID{1, 2, 3}, OriginTimestamp: 77, PayloadLength: 1}, Payload: []byte("p")},
 		{Header: iggcon.MessageHeader{Id: iggcon.MessageID{9}, PayloadLength: 3, UserHeaderLength: 2}, Payload: []byte("abc"), UserHeaders: []byte("uh")},
 	}
-	stream, _ := iggcon.NewIdentifier(where.Stream)
-	topic, _ := iggcon.NewIdentifier(where.Name)
 
-	sdk := root(t, f.address())
-	_, _ = sdk.LoginWithPersonalAccessToken("token")
-	_, _ = sdk.GetStats()
-	_, _ = sdk.GetClients()
-	_, _ = sdk.GetUser(topic)
-	_, _ = sdk.GetUsers()
-	_, _ = sdk.GetStream(stream)
-	_, _ = sdk.CreateStream(where.Stream)
-	_, _ = sdk.GetTopics(stream)
-	_, _ = sdk.GetTopic(stream, topic)
-	_, _ = sdk.CreateTopic(stream, where.Name, 4, iggcon.CompressionAlgorithmNone, 5, math.MaxUint64, nil)
-	_ = sdk.UpdateTopic(stream, topic, where.Name, 2, 6, 7, &replicas)
-	_ = sdk.CreatePartitions(stream, topic, 8)
-	_ = sdk.DeleteTopic(stream, topic)
-	_ = sdk.SendMessages(stream, topic, iggcon.PartitionId(5), messages)
-	want := sent()
+	want, wantPolls := sdkRequests(t)
 	require.Len(t, want, 15)
 
 	cfg, ctx := small(f.address()), t.Context()
@@ -93,20 +80,38 @@ func TestRequestsAreThoseOfTheSDK(t *testing.T) {
 	_ = c.send(ctx, where, 5, messages)
 	require.Equal(t, want, sent())
 
-	for _, from := range []iggcon.PollingStrategy{iggcon.OffsetPollingStrategy(1 << 40), iggcon.FirstPollingStrategy(), iggcon.TimestampPollingStrategy(7)} {
-		_, err := sdk.PollMessages(stream, topic, iggcon.DefaultConsumer(), from, 1000, false, &partition)
+	for i, from := range []iggcon.PollingStrategy{iggcon.OffsetPollingStrategy(1 << 40), iggcon.FirstPollingStrategy(), iggcon.TimestampPollingStrategy(7)} {
+		_, err := c.Poll(ctx, where, partition, from, 1000)
 		require.NoError(t, err)
-		want := sent()
-		_, err = c.Poll(ctx, where, partition, from, 1000)
-		require.NoError(t, err)
-		require.Equal(t, want, sent())
+		require.Equal(t, map[uint32][]byte{cmdPoll: wantPolls[i]}, sent())
 	}
+}
+
+// sdkRequests returns the bodies that the client of Iggy's Go SDK v0.8.0 has sent for the calls of the test above. Each
+// line of the file has a request's code, and its body in hexadecimal.
+func sdkRequests(t *testing.T) (others map[uint32][]byte, polls [][]byte) {
+	file, err := os.ReadFile("testdata/sdk-requests.txt")
+	require.NoError(t, err)
+	others = map[uint32][]byte{}
+	for line := range strings.Lines(string(file)) {
+		number, digits, _ := strings.Cut(strings.TrimSpace(line), " ")
+		code, err := strconv.ParseUint(number, 10, 32)
+		require.NoError(t, err)
+		body, err := hex.DecodeString(digits)
+		require.NoError(t, err)
+		if code == cmdPoll {
+			polls = append(polls, body)
+		} else {
+			others[uint32(code)] = body
+		}
+	}
+	return others, polls
 }
 
 const cmdStats, cmdUsers, cmdToken, cmdCreateStream = 10, 32, 44, 202
 
-// The SDK's decoders panic on a short response. A write then has an unknown outcome.
-func TestResponsesThatTheSDKCannotDecode(t *testing.T) {
+// After a response that is too short, a write has an unknown outcome.
+func TestShortResponses(t *testing.T) {
 	t.Parallel()
 	c := start(t, small(newFake(t, on(cmdTopics, reply(0, []byte{1, 2, 3}), true)).address()))
 	_, err := c.Topics(t.Context(), "s")
@@ -128,8 +133,8 @@ func TestRelease(t *testing.T) {
 		if code != cmdPoll {
 			return false, true
 		}
-		header := iggcon.MessageHeader{PayloadLength: 7}
-		answer(conn, 0, slices.Concat(make([]byte, 12), []byte{1, 0, 0, 0}, header.ToBytes(), []byte("payload")))
+		message := wiretest.Message{Payload: []byte("payload")}
+		answer(conn, 0, slices.Concat(make([]byte, 12), []byte{1, 0, 0, 0}, message.Append(nil)))
 		return true, true
 	})
 	c := start(t, small(f.address()))

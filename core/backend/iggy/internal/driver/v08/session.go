@@ -5,13 +5,15 @@ import (
 	"errors"
 	"fmt"
 
-	iggcon "github.com/apache/iggy/foreign/go/contracts"
 	ierror "github.com/apache/iggy/foreign/go/errors"
 
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/pool"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/vsr/codec"
 )
+
+// clientVersion is the version that a login states: that of the SDK whose requests the driver sends.
+const clientVersion = "0.8.0"
 
 // This file authenticates connections: the pool's own (pooledSession), and the temporary ones that check a user's
 // password (passwordSession).
@@ -29,8 +31,8 @@ type passwordSession struct {
 }
 
 func (s passwordSession) Open(c *pool.Conn) (peer string, err error) {
-	version := newRequest(codeLogin).name(s.name).name(s.password).u32(uint32(len(iggcon.Version)))
-	return "", login(c, append(version, iggcon.Version...).u32(0))
+	version := newRequest(codeLogin).name(s.name).name(s.password).u32(uint32(len(clientVersion)))
+	return "", login(c, append(version, clientVersion...).u32(0))
 }
 
 // login clears the request, which holds a secret.

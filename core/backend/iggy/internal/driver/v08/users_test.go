@@ -8,7 +8,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/apache/iggy/foreign/go/client/tcp"
 	iggcon "github.com/apache/iggy/foreign/go/contracts"
 	ierror "github.com/apache/iggy/foreign/go/errors"
 	"github.com/stretchr/testify/require"
@@ -16,23 +15,13 @@ import (
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/backend/iggy/iggytest"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
+	"github.com/iggykafka/gateway/internal/test/sdktest"
 )
-
-// root returns the SDK's client, logged in as the root user.
-func root(t *testing.T, address string) iggcon.Client {
-	t.Helper()
-	c, err := tcp.NewIggyTcpClient(tcp.WithServerAddress(address))
-	require.NoError(t, err)
-	t.Cleanup(func() { _ = c.Close() })
-	_, err = c.LoginUser(iggytest.Username, iggytest.Password)
-	require.NoError(t, err)
-	return c
-}
 
 func TestUsers(t *testing.T) { each(t, users, iggytest.NoFsync()) }
 
 func users(t *testing.T, server iggytest.Server) {
-	c, admin := start(t, configFor(server.Address())), root(t, server.Address())
+	c, admin := start(t, configFor(server.Address())), sdktest.Root(t, server)
 	alice, err := iggcon.NewIdentifier("alice")
 	require.NoError(t, err)
 	_, err = c.User(t.Context(), "alice")
@@ -45,7 +34,7 @@ func users(t *testing.T, server iggytest.Server) {
 		3: {PollMessages: true, Topics: map[int]*iggcon.TopicPermissions{5: {SendMessages: true}, 6: {ReadTopic: true}}},
 		4: {ManageStream: true, Topics: map[int]*iggcon.TopicPermissions{}},
 	}}
-	_, err = admin.CreateUser("alice", "secret", iggcon.Active, permissions)
+	_, err = admin.CreateUser(t.Context(), "alice", "secret", iggcon.Active, permissions, nil)
 	require.NoError(t, err)
 	found, err := c.User(t.Context(), "alice")
 	require.NoError(t, err)
@@ -69,7 +58,7 @@ func users(t *testing.T, server iggytest.Server) {
 		require.ErrorIs(t, c.CheckPassword(t.Context(), number, "secret"), driver.ErrWrongPassword, number)
 	}
 	inactive := iggcon.Inactive
-	require.NoError(t, admin.UpdateUser(alice, nil, &inactive))
+	require.NoError(t, admin.UpdateUser(t.Context(), alice, iggcon.UserUpdate{Status: &inactive}))
 	require.ErrorIs(t, c.CheckPassword(t.Context(), "alice", "secret"), driver.ErrInactive)
 	found, err = c.User(t.Context(), "alice")
 	require.NoError(t, err)

@@ -249,7 +249,7 @@ func (t *Stats) explains(listed *iggcon.Topic, partitions []*Tracker) bool {
 	// restart of the server.
 	case t.unexplained, !slices.Equal(t.reportedFor, partitions), t.lastConnection != t.LastConnection():
 		return false
-	case *listed == t.listed:
+	case driver.SameTopic(*listed, t.listed):
 		return true
 	// The entry has changed in a way that appends alone cannot cause.
 	case listed.CreatedAt != t.listed.CreatedAt, listed.PartitionsCount != t.listed.PartitionsCount, listed.MessagesCount <= t.listed.MessagesCount:

@@ -168,6 +168,7 @@ func FuzzDecoders(f *testing.F) {
 	decoders := []func([]byte) error{
 		errorOf(DecodeSession), errorOf(DecodeMe), errorOf(DecodeOwnUserID), errorOf(DecodeClients), errorOf(DecodeAuthenticatedClients),
 		errorOf(DecodeStats), errorOf(DecodeStream),
+		errorOf(DecodeStreamNames08), errorOf(DecodeTopics08), errorOf(DecodeTopic08), errorOf(DecodeUser08), errorOf(DecodeUserNames08),
 		errorOf(DecodeRoute), errorOf(DecodeWaited), errorOf(PolledIncarnation), errorOf(DecodeTokens),
 		func(b []byte) error { _, _, err := DecodeSent(b); return err },
 		func(b []byte) error { _, _, err := Result(b); return err },

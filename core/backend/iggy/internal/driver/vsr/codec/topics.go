@@ -107,9 +107,7 @@ func (d Dialect) DecodeTopic(body []byte) (Topic, error) {
 	t := r.topic(d)
 	t.Partitions = make([]iggcon.PartitionContract, r.count(t.PartitionsCount, partitionSize))
 	for i := range t.Partitions {
-		t.Partitions[i] = iggcon.PartitionContract{
-			Id: r.u32(), CreatedAt: r.u64(), SegmentsCount: r.u32(), CurrentOffset: r.u64(), SizeBytes: r.u64(), MessagesCount: r.u64(),
-		}
+		t.Partitions[i] = r.partition()
 		if d == V010 {
 			t.Incarnations = append(t.Incarnations, r.context().Incarnation)
 			r.take(uint64(r.u8())) // the nodes that store it
@@ -117,6 +115,12 @@ func (d Dialect) DecodeTopic(body []byte) (Topic, error) {
 		}
 	}
 	return t, r.err
+}
+
+func (r *reader) partition() iggcon.PartitionContract {
+	return iggcon.PartitionContract{
+		Id: r.u32(), CreatedAt: r.u64(), SegmentsCount: r.u32(), CurrentOffset: r.u64(), SizeBytes: r.u64(), MessagesCount: r.u64(),
+	}
 }
 
 func (r *reader) topic(d Dialect) Topic {

@@ -8,7 +8,12 @@ func GetUser(name string) Request { return read(codeGetUser, newWriter().id(name
 // DecodeUser decodes a user and its permissions.
 func (d Dialect) DecodeUser(body []byte) (iggcon.UserInfoDetails, error) {
 	r := reader{rest: body}
-	user := iggcon.UserInfoDetails{UserInfo: r.user(d)}
+	return r.withPermissions(r.user(d))
+}
+
+// withPermissions reads the permissions that follow a user.
+func (r *reader) withPermissions(info iggcon.UserInfo) (iggcon.UserInfoDetails, error) {
+	user := iggcon.UserInfoDetails{UserInfo: info}
 	if !r.bool() {
 		return user, r.err
 	}
@@ -31,16 +36,22 @@ func (d Dialect) DecodeUserNames(body []byte) ([]string, error) {
 }
 
 func (r *reader) user(d Dialect) iggcon.UserInfo {
+	u := r.userHead()
+	r.bytes32() // options
+	if d == V010 {
+		r.bytes32() // their defaults
+	}
+	return u
+}
+
+// userHead reads the fields of a user that all servers have.
+func (r *reader) userHead() iggcon.UserInfo {
 	const active = 1
 	u := iggcon.UserInfo{Id: r.u32(), CreatedAt: r.u64(), Status: iggcon.Inactive}
 	if r.u8() == active {
 		u.Status = iggcon.Active
 	}
 	u.Username = r.name()
-	r.bytes32() // options
-	if d == V010 {
-		r.bytes32() // their defaults
-	}
 	return u
 }
 
