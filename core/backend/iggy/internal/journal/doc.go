@@ -19,7 +19,7 @@
 //   - A seal is the last record of a generation, and names its successor. A mark is a record in that
 //     successor, which confirms that the seal was valid. A marked generation is authoritative.
 //   - A log is short if the server has lost its end, as after a crash with unsaved messages.
-//   - A log is misread if the server can no longer search it by offset (misread.go).
+//   - A log is misread if the server can no longer search it by offset (v08_misread.go).
 //   - The owner's terms are what it promises its standbys, above all its grace (grace.go).
 //   - A write is torn if the server was killed between storing a message and storing its index entry.
 //   - A barrier is a request after which polls show every acknowledged message.

@@ -68,13 +68,13 @@ type topicLog struct {
 	age      time.Duration
 	// limit bounds the messages of the next poll.
 	limit uint64
-	// found is the offset of the last message that a poll from that very offset has returned (misread.go).
+	// found is the offset of the last message that a poll from that very offset has returned (v08_misread.go).
 	found uint64
 	// skipping is true while the last offsets before next were skipped. hole is the first of them.
 	skipping bool
 	hole     uint64
 	skips    int // how often offsets have been skipped
-	// misread is true if messages can only be polled from an earlier offset (misread.go).
+	// misread is true if messages can only be polled from an earlier offset (v08_misread.go).
 	misread bool
 	// short is true if the server has lost the end of the log, which takes no writes until a repair has reread it.
 	short bool

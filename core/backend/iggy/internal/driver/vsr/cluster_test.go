@@ -352,3 +352,13 @@ func TestWritesFailAtOnceWithoutAQuorum(t *testing.T) {
 	c.Nodes()[2].Start()
 	f.retry(func() error { _, err := f.Send(t.Context(), topic, 0, messages("a")); return err })
 }
+
+func hasTopicEverywhere(f fixture) bool {
+	for _, n := range f.nodes.Nodes() {
+		described, err := f.describeAt(f.Context(), n, topic, 0)
+		if err != nil || len(described.Partitions) == 0 || !n.Up() {
+			return false
+		}
+	}
+	return true
+}

@@ -8,7 +8,7 @@
 //   - node: the connections and sessions of one server.
 //   - cluster: the nodes and their metadata leader.
 //   - This package: the driver's methods. Driver.exchange chooses the node for a request.
-//     barrier.go and leader.go guard against the stale reads of a cluster, and revoke.go against late
+//     barrier.go and leader.go guard against the stale reads of a cluster, and v09_revoke.go against late
 //     writes. version.go has what the two servers do differently.
 //
 // # Terms
@@ -114,7 +114,7 @@
 //     partition's first send after a reconnection.
 //   - A new topic reuses a deleted one's ID, and briefly returns its messages. The gateway waits for new
 //     partitions, and native clients should wait a few seconds.
-//   - It keeps the files of a deleted topic if it stops too soon; see leftovers.go. While the gateway clears
+//   - It keeps the files of a deleted topic if it stops too soon; see v09_leftovers.go. While the gateway clears
 //     them, Iggy logs two rejected consumer offsets for each partition.
 //   - A login does not tell an inactive user from a wrong password, so the gateway audits a wrong password.
 //   - The released Python client cannot create topics. The gateway can create them instead.

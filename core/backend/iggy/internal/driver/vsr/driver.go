@@ -33,13 +33,9 @@ type Driver struct {
 	logs           replicatedLogs // each partition's known end; see replicas.go
 	routes         routes         // each partition's primary on server 0.10; see routes.go
 	lists          topicLists     // the lists of topics that the leader has confirmed; see leader.go
-	staging        staging        // for creations under a temporary name; see leftovers.go
-	prober         prober         // waits for new partitions; see probes.go
 	lastConnection atomic.Uint64
 	emptyLogs      emptyLogs
 	checks         sessionBudget  // limits password checks
-	settler        pool.Settler   // waits for the connection of an unanswered write to end
-	revoker        *revoker       // ends such a write's session; idle with server 0.10
 	stalls         *stallReporter // logs the partitions that stop committing
 	// storeFailures limits the log lines about failed sends.
 	storeFailures rate.Sometimes
@@ -57,18 +53,14 @@ func New(cfg driver.Config, opts driver.Options) (*Driver, error) {
 		return nil, err
 	}
 	d := &Driver{cfg: cfg, priorityStream: opts.PriorityStream, log: cmp.Or(opts.Log, zap.NewNop()), registry: opts.Metrics}
-	d.prober = newProber(cfg.Connections.Poll)
-	d.settler = pool.Settler{Timeout: 2 * cfg.RequestTimeout, Log: d.log}
 	d.stalls = newStallReporter(d.log, electionTimeouts*cfg.RequestTimeout)
 	d.logs.topics, d.routes.topics = map[driver.Topic]replicatedTopic{}, map[driver.Topic]*topicRoutes{}
 	d.lists.streams, d.emptyLogs.topics = map[string][]iggcon.Topic{}, map[driver.Topic]map[uint32]emptyLog{}
-	d.dialect, d.version = codec.V09, server09{d}
+	d.dialect = codec.V09
 	if opts.Protocol == driver.Protocol010 {
-		d.dialect, d.version = codec.V010, server010{d}
-		d.checks.limiter = rate.NewLimiter(sessionRate, sessionBurst)
+		d.dialect = codec.V010
 	}
 	d.storeFailures.Interval, d.waitFailures.Interval, d.surprises.Interval = time.Minute, time.Minute, 10*time.Second
-	d.staging.failures.Interval = time.Minute
 	d.metrics = node.NewMetrics(d.Up)
 	var err error
 	d.nodes, err = cluster.New(cfg, d.dialect, pool.Options{
@@ -80,7 +72,13 @@ func New(cfg driver.Config, opts driver.Options) (*Driver, error) {
 	if err != nil {
 		return nil, err
 	}
-	d.revoker = newRevoker(d.nodes, &d.leader, &d.settler)
+	switch d.dialect {
+	case codec.V010:
+		d.version = server010{d}
+		d.checks.limiter = rate.NewLimiter(sessionRate, sessionBurst)
+	case codec.V09:
+		d.version = newServer09(d)
+	}
 	return d, nil
 }
 
@@ -118,7 +116,7 @@ const pollBytes = 4 << 20
 
 // Capabilities implements driver.Driver.
 func (d *Driver) Capabilities() driver.Capabilities {
-	caps := driver.Capabilities{Layout: codec.Layout{}, PollBytes: pollBytes, TopicDurability: true, SparseOffsets: true, LowestStreamID: true, Segments: d, Cache: d}
+	caps := driver.Capabilities{Layout: codec.Layout{}, PollBytes: pollBytes, TopicDurability: true, SparseOffsets: true, Cache: d}
 	if d.nodes.Replicated() {
 		caps.StaleReads, caps.LateWrites, caps.Barrier, caps.Cluster = true, true, d, d.nodes
 	}

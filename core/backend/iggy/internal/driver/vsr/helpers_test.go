@@ -136,3 +136,6 @@ func (f fixture) awaitPartitions() {
 		require.NoError(f, other.Sync(f.Context(), topic, id))
 	}
 }
+
+// server09 returns the version of a driver for Iggy 0.9.
+func (f fixture) server09() server09 { return f.version.(server09) }

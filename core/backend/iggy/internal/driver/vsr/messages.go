@@ -66,11 +66,6 @@ func (d *Driver) Send(ctx context.Context, t driver.Topic, id uint32, runs ...*d
 		}
 		log.confirm(before, base+uint64(driver.Count(runs)))
 	}
-	if ok {
-		if err := d.readBack(ctx, p, base); err != nil {
-			return driver.Receipt{}, err
-		}
-	}
 	return driver.Receipt{BaseOffset: base, HasOffset: ok}, nil
 }
 

@@ -49,25 +49,6 @@ func decodePin(d *Driver, id uint32, body []byte, err error) (uint64, bool, erro
 	return offset, err == nil, err
 }
 
-// Pins implements driver.Segments for server 0.9. It asks every node, because each has its own copy of the pin, which
-// limits its own deletions.
-func (d *Driver) Pins(ctx context.Context, t driver.Topic, id uint32, _ uint64) (replicas []logstart.Replica, _ error) {
-	if err := checkNames(t.Stream, t.Name); err != nil || !d.nodes.Replicated() {
-		return nil, err
-	}
-	p := partition{t, id}
-	for _, n := range d.nodes.Nodes() {
-		r := logstart.Replica{Node: n.Address()}
-		if n.Reachable() {
-			body, err := d.attempt(ctx, n, p, pinRequest(p))
-			r.Offset, r.Stored, err = decodePin(d, id, body, err)
-			r.Known = err == nil
-		}
-		replicas = append(replicas, r)
-	}
-	return replicas, ctx.Err()
-}
-
 // Pins implements driver.Segments for server 0.10, where only the primary shows consumer offsets. Another node is
 // assumed to have the same pin once it has all messages up to end, which were written before the pin. This detects a
 // node that is down or behind. It misses a node that was cut off between the last of those messages and the pin.

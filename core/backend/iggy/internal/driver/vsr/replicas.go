@@ -2,7 +2,6 @@ package vsr
 
 import (
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
@@ -12,13 +11,10 @@ import (
 // This file holds the driver's state for each partition in use. Above all, that is the "known end": the log end offset
 // that a cluster has shown or confirmed. barrier.go uses it to recognize the responses of a node that lags behind.
 
-// replicatedLog is what the driver knows about a partition. readable is for readBack. The other fields are for
-// barriers and clusters.
+// replicatedLog is what the driver knows about a partition.
 type replicatedLog struct {
-	// readable is Driver.LastConnection as of the last read-back of a send, or of the creation of the topic.
-	readable atomic.Uint64
-	route    cluster.Route
-	stall    stall
+	route cluster.Route
+	stall stall
 	// barrier holds a token while a barrier is in progress.
 	barrier chan struct{}
 	// created is when this driver created the topic, or zero.
@@ -60,9 +56,8 @@ type replicatedLogs struct {
 }
 
 type replicatedTopic struct {
-	created        time.Time
-	lastConnection uint64 // Driver.LastConnection at that time
-	logs           map[uint32]*replicatedLog
+	created time.Time
+	logs    map[uint32]*replicatedLog
 }
 
 func (r *replicatedLogs) get(p partition) *replicatedLog {
@@ -75,16 +70,15 @@ func (r *replicatedLogs) get(p partition) *replicatedLog {
 	}
 	if t.logs[p.id] == nil {
 		t.logs[p.id] = &replicatedLog{barrier: make(chan struct{}, 1), created: t.created}
-		t.logs[p.id].readable.Store(t.lastConnection)
 	}
 	return t.logs[p.id]
 }
 
-// created starts afresh for a topic that did not exist at the given time and Driver.LastConnection.
-func (r *replicatedLogs) created(t driver.Topic, at time.Time, lastConnection uint64) {
+// created starts afresh for a topic that did not exist at the given time.
+func (r *replicatedLogs) created(t driver.Topic, at time.Time) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.topics[t] = replicatedTopic{created: at, lastConnection: lastConnection}
+	r.topics[t] = replicatedTopic{created: at}
 }
 
 // forget drops a topic that no longer exists.

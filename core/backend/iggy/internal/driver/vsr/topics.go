@@ -17,8 +17,7 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/vsr/node"
 )
 
-// This file manages streams and topics. A single server 0.9 needs further steps to create a topic safely, which are in
-// leftovers.go. leader.go explains how a cluster's stale metadata is recognized.
+// This file manages streams and topics. leader.go explains how a cluster's stale metadata is recognized.
 
 const (
 	// partitionsPerRequest is the server's limit.
@@ -30,18 +29,9 @@ const (
 )
 
 // change sends a metadata write. partitions is how many the write creates or deletes, which extends its timeout.
-// Earlier unanswered changes are revoked first, so that they cannot take effect after this one.
 func (d *Driver) change(ctx context.Context, name pool.Name, r codec.Request, partitions uint32) error {
 	defer d.lists.invalidate()
-	if err := d.revoker.revokeChanges(ctx); err != nil {
-		return err
-	}
-	request := node.Request{Request: r, Lane: pool.Admin, Name: name, Work: time.Duration(partitions) * workPerPartition}
-	_, err := d.exchange(ctx, metadata, request)
-	if lost, ok := errors.AsType[*pool.LostError](err); ok {
-		return d.version.recoverChange(ctx, request, lost, err)
-	}
-	return err
+	return d.version.changeMetadata(ctx, node.Request{Request: r, Lane: pool.Admin, Name: name, Work: time.Duration(partitions) * workPerPartition})
 }
 
 // Stream implements driver.Driver.
@@ -146,10 +136,7 @@ func (d *Driver) CreateTopic(ctx context.Context, t driver.Topic, s driver.Topic
 	if err != nil {
 		return err
 	}
-	if d.leavesFiles() {
-		return d.createProtected(ctx, creation{topic: t, partitions: s.Partitions, options: options})
-	}
-	return d.createPlain(ctx, t, s.Partitions, options)
+	return d.version.createTopic(ctx, t, s.Partitions, options)
 }
 
 // optionsOf checks a new topic's name, and returns its options.
@@ -157,7 +144,7 @@ func (d *Driver) optionsOf(ctx context.Context, t driver.Topic, s driver.TopicSe
 	if err := checkNames(t.Stream, t.Name); err != nil {
 		return nil, err
 	}
-	// The release and its prereleases have the same protocol version but different options.
+	// Servers of one protocol version can have different options.
 	supported, err := query(ctx, d, node.NameDescribeOptions, codec.DescribeTopicOptions(), d.dialect.DecodeOptionKeys)
 	if err != nil {
 		return nil, err
@@ -169,15 +156,15 @@ func (d *Driver) optionsOf(ctx context.Context, t driver.Topic, s driver.TopicSe
 	return options, err
 }
 
-// createPlain creates a topic under its own name.
-func (d *Driver) createPlain(ctx context.Context, t driver.Topic, partitions uint32, options codec.Options) error {
+// createTopic creates a topic, and deletes it again if it cannot get all of its partitions.
+func (d *Driver) createTopic(ctx context.Context, t driver.Topic, partitions uint32, options codec.Options) error {
 	first := min(partitions, partitionsPerRequest)
-	began, lastConnection := time.Now(), d.LastConnection()
+	began := time.Now()
 	err := d.change(ctx, pool.NameCreateTopic, codec.CreateTopic(t.Stream, t.Name, first, options), first)
 	if err != nil {
 		return err
 	}
-	d.logs.created(t, began, lastConnection)
+	d.logs.created(t, began)
 	if err = d.grow(ctx, t, first, partitions); err == nil {
 		err = d.version.awaitReplaced(ctx, t, 0, partitions)
 	}
@@ -199,17 +186,13 @@ func (d *Driver) undoCreate(ctx context.Context, t driver.Topic, cause error) er
 	return cause
 }
 
-var errStaleCount = driver.Unavailable(errors.New("an earlier, unanswered request may just have added partitions"))
-
 // AddPartitions implements driver.Topics.
 func (d *Driver) AddPartitions(ctx context.Context, t driver.Topic, count uint32) error {
-	if d.revoker.hasChange(pool.NameCreatePartitions) { // it may have arrived since the caller counted the partitions
-		if err := d.revoker.revokeChanges(ctx); err != nil {
-			return err
-		}
-		d.lists.invalidate()
-		return errStaleCount
-	}
+	return d.version.addPartitions(ctx, t, count)
+}
+
+// addPartitions counts a topic's partitions, and adds count more.
+func (d *Driver) addPartitions(ctx context.Context, t driver.Topic, count uint32) error {
 	topic, err := d.describe(ctx, t)
 	if err != nil {
 		return err

@@ -19,9 +19,9 @@
 //
 // Some servers have three more faults, after a crash or on a full disk:
 //
-//	torn        a message that the server has acknowledged, but cannot return (verify.go)
-//	misindexed  a partition whose messages the server looks for in the wrong places (misindexed.go)
-//	unsaved     messages that the server returns from memory, although it has failed to write them (unsaved.go)
+//	torn        a message that the server has acknowledged, but cannot return (v08_verify.go)
+//	misindexed  a partition whose messages the server looks for in the wrong places (v08_misindexed.go)
+//	unsaved     messages that the server returns from memory, although it has failed to write them (v08_unsaved.go)
 //
 // # Losses
 //

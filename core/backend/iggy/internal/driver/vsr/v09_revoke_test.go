@@ -140,7 +140,7 @@ func retryBeforeLateSends(f proxied) {
 		})
 		for range extraLogins {
 			// A busy cluster may fail a login with "not committed yet".
-			f.retry(func() error { return server09{f.Driver}.singleMetadataBarrier(f.Context()) })
+			f.retry(func() error { return f.server09().singleMetadataBarrier(f.Context()) })
 		}
 		require.NoError(f, lost.Settle(f.Context()))
 		want[f.send("retry")] = "retry"
@@ -201,7 +201,7 @@ func TestPartitionsAreCountedAgainAfterUnsettledRequest(t *testing.T) {
 func TestRefusedRevocationDoesNotBlockChangesForGood(t *testing.T) {
 	t.Parallel()
 	f := newProxied(t, iggytest.StandIn(t, iggytest.At(iggytest.V09)).Address())
-	f.settler.Timeout = tick
+	f.server09().settler.Timeout = tick
 	_ = f.lose(opDeleteTopic, f.deleteTopic)
 	defer f.deliver()
 	f.proxy.refusesLogins.Store(true)

@@ -49,10 +49,10 @@ func TestListWithoutOwnConnectionIsRejected(t *testing.T) {
 	closed := &pool.LostError{Peer: "closed"}
 	ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
 	defer cancel()
-	require.ErrorIs(t, server09{f.Driver}.awaitDisconnect(ctx, metadata, closed), context.DeadlineExceeded)
+	require.ErrorIs(t, f.server09().awaitDisconnect(ctx, metadata, closed), context.DeadlineExceeded)
 
 	server.OmitClients()
-	require.NoError(t, server09{f.Driver}.awaitDisconnect(t.Context(), metadata, closed))
+	require.NoError(t, f.server09().awaitDisconnect(t.Context(), metadata, closed))
 }
 
 // A login that the server has not committed does not show that the writes before it have ended.
@@ -60,7 +60,7 @@ func TestBarrierIsRepeatedUntilItIsCommitted(t *testing.T) {
 	f, server := fake(t, iggytest.V09)
 	deferred := server.Inject(standintest.Fault{Code: vsrtest.Register, Kind: standintest.Refuse, Status: uint32(codec.NotCommitted), Times: -1})
 	settled := make(chan error, 1)
-	go func() { settled <- server09{f.Driver}.settle(t.Context(), metadata, nil) }()
+	go func() { settled <- f.server09().settle(t.Context(), metadata, nil) }()
 	require.Eventually(t, func() bool { return deferred.Hits() > 2 }, patience, tick)
 	require.Empty(t, settled)
 	deferred.Release()

@@ -36,8 +36,8 @@ import (
 // The renewal is skipped if the driver has known the server since it was new, and the server has not restarted. On
 // any other server, the driver cannot know which IDs were in use before, because native clients delete topics too.
 //
-// All this relies on the behavior of a prerelease. If a server responds differently, the driver creates the topic
-// without the protection.
+// All this relies on undocumented behavior. If a server responds differently, the driver creates the topic without the
+// protection. While the driver clears the files, Iggy logs two rejected consumer offsets for each partition.
 //
 // Partitions that are added later cannot be renewed like that: a native client may write to them at
 // once, and a late deletion would take their records.
@@ -63,10 +63,9 @@ var (
 	errNotErased        = errors.New("the Iggy server has not yet removed the files of a topic")
 )
 
-// leavesFiles reports whether the server needs the protection, which only a single server 0.9 does. Server 0.10 knows
-// which incarnation of a partition a directory belongs to. A node of a cluster gets a discarded log back from the
-// others, and may skip steps that follow each other quickly.
-func (d *Driver) leavesFiles() bool { return d.dialect == codec.V09 && !d.nodes.Replicated() }
+// leavesFiles reports whether the server needs the protection, which only a single one does. A node of a cluster
+// gets a discarded log back from the others, and may skip steps that follow each other quickly.
+func (d server09) leavesFiles() bool { return !d.nodes.Replicated() }
 
 // staging is the driver's state for staged creations.
 type staging struct {
@@ -115,12 +114,12 @@ func stepError(step string, err error) error {
 }
 
 // createProtected creates a topic with the protection, or without it if the server does not support a step.
-func (d *Driver) createProtected(ctx context.Context, c creation) error {
+func (d server09) createProtected(ctx context.Context, c creation) error {
 	staged := d.createStaged(ctx, c)
 	if !errors.As(staged, new(unsupportedError)) {
 		return staged
 	}
-	err := d.createPlain(ctx, c.topic, c.partitions, c.options)
+	err := d.Driver.createTopic(ctx, c.topic, c.partitions, c.options)
 	if err == nil { // if this fails too, the protection was not the cause
 		d.staging.failures.Do(func() {
 			d.log.Warn("a topic was created in the plain way after an unexpected response of the Iggy server; run doctor --self-test",
@@ -142,7 +141,7 @@ func (d server09) RehearseCreation(ctx context.Context, t driver.Topic, s driver
 // createStaged creates a topic whose directories hold nothing of an earlier one. Another gateway may delete the
 // staged topic, which it cannot tell from a leftover. createStaged then starts over. It does not delete leftovers again,
 // which could in turn delete the other gateway's staged topic.
-func (d *Driver) createStaged(ctx context.Context, c creation) error {
+func (d server09) createStaged(ctx context.Context, c creation) error {
 	for range maxStagings {
 		if err := d.stage(ctx, c); !errors.Is(err, errTakenForLeftover) {
 			return err
@@ -160,7 +159,7 @@ func (d *Driver) createStaged(ctx context.Context, c creation) error {
 //	Another rejection, as of a taken name   deleted            fails
 //	The end of ctx                          deleted            fails
 //	Any other, as in an outage              stays a leftover   fails
-func (d *Driver) stage(ctx context.Context, c creation) (err error) {
+func (d server09) stage(ctx context.Context, c creation) (err error) {
 	t := c.topic
 	staged := driver.Topic{Stream: t.Stream, Name: fmt.Sprint(driver.StagedPrefix, "topic-", rand.Uint64())} // #nosec G404 -- no secret
 	d.staging.active.Store(staged, true)
@@ -182,13 +181,13 @@ func (d *Driver) stage(ctx context.Context, c creation) (err error) {
 		}
 		return stepError("create a topic with a temporary name", err)
 	}
-	lastConnection, err := d.preparePartitions(ctx, staged, c, first)
+	err = d.preparePartitions(ctx, staged, c, first)
 	if err == nil {
 		err = d.rename(ctx, staged, t)
 	}
 	switch {
 	case err == nil:
-		d.logs.created(t, began, lastConnection)
+		d.logs.created(t, began)
 	case isMissingPartition(err):
 		if err := d.DeleteTopic(ctx, staged); err != nil && !driver.IsMissing(err) { // it may lack only a partition
 			return stepError("delete an unfinished topic", err)
@@ -202,17 +201,15 @@ func (d *Driver) stage(ctx context.Context, c creation) (err error) {
 }
 
 // preparePartitions adds the remaining partitions to a staged topic that has its first ones, and renews them all.
-// It returns the same connection number as renewPartitions.
-func (d *Driver) preparePartitions(ctx context.Context, staged driver.Topic, c creation, first uint32) (lastConnection uint64, err error) {
-	err = d.grow(ctx, staged, first, c.partitions)
+func (d server09) preparePartitions(ctx context.Context, staged driver.Topic, c creation, first uint32) error {
+	err := d.grow(ctx, staged, first, c.partitions)
 	if driver.AsUnanswered(err) != nil {
-		return 0, stepError("add a new topic's partitions", err)
+		return stepError("add a new topic's partitions", err)
 	}
 	if err != nil {
-		return 0, err
+		return err
 	}
-	lastConnection, err = d.renewPartitions(ctx, staged, c)
-	return lastConnection, stepError("replace a new topic's partitions", err)
+	return stepError("replace a new topic's partitions", d.renewPartitions(ctx, staged, c))
 }
 
 // mayRejectName reports whether a code may be a rejection of the temporary name, and not of the topic's settings.
@@ -222,7 +219,7 @@ func mayRejectName(code ierror.Code) bool {
 
 // rename gives a staged topic its final name. A server might confirm the request without renaming. So until one
 // rename is known to have worked, rename checks that the temporary name is gone.
-func (d *Driver) rename(ctx context.Context, staged, t driver.Topic) error {
+func (d server09) rename(ctx context.Context, staged, t driver.Topic) error {
 	const step = "rename a new topic"
 	err := d.change(ctx, pool.NameUpdateTopic, codec.RenameTopic(t.Stream, staged.Name, t.Name), 0)
 	if driver.AsUnanswered(err) != nil || driver.Code(err) == ierror.TopicNameAlreadyExistsCode {
@@ -239,7 +236,7 @@ func (d *Driver) rename(ctx context.Context, staged, t driver.Topic) error {
 }
 
 // deleteLeftovers deletes the staged topics that earlier attempts have left in a stream.
-func (d *Driver) deleteLeftovers(ctx context.Context, stream string) error {
+func (d server09) deleteLeftovers(ctx context.Context, stream string) error {
 	if _, clean := d.staging.clean.Swap(stream, true); clean {
 		return nil
 	}
@@ -256,15 +253,14 @@ func (d *Driver) deleteLeftovers(ctx context.Context, stream string) error {
 }
 
 // renewPartitions deletes all partitions of a staged topic and adds them again, unless no leftover files are
-// possible. If the server may have restarted meanwhile, it starts over. It returns the number of a connection
-// to the server process which has built the partitions.
-func (d *Driver) renewPartitions(ctx context.Context, t driver.Topic, c creation) (lastConnection uint64, err error) {
+// possible. If the server may have restarted meanwhile, it starts over.
+func (d server09) renewPartitions(ctx context.Context, t driver.Topic, c creation) error {
 	count, server := c.partitions, d.nodes.Nodes()[0]
 	for range maxRenewals {
-		lastConnection = d.LastConnection()
-		err = d.awaitBuilt(ctx, t, count) // the server removes no directory of a partition that it has not built
+		lastConnection := d.LastConnection()
+		err := d.awaitBuilt(ctx, t, count) // the server removes no directory of a partition that it has not built
 		if !c.rehearsal && server.KnowsAllDeletions() {
-			return lastConnection, err
+			return err
 		}
 		if err == nil {
 			err = d.replacePartitions(ctx, t, count)
@@ -272,14 +268,14 @@ func (d *Driver) renewPartitions(ctx context.Context, t driver.Topic, c creation
 		// The server cannot have restarted if no connection was opened meanwhile. Otherwise RunsSince has to show
 		// that.
 		if err != nil || lastConnection == d.LastConnection() || server.RunsSince(ctx, lastConnection) {
-			return lastConnection, err
+			return err
 		}
 	}
-	return 0, driver.Unavailable(errRestarting)
+	return driver.Unavailable(errRestarting)
 }
 
 // replacePartitions deletes all partitions of a topic, adds them again, and waits until the server has built them.
-func (d *Driver) replacePartitions(ctx context.Context, t driver.Topic, count uint32) error {
+func (d server09) replacePartitions(ctx context.Context, t driver.Topic, count uint32) error {
 	for left := count; left > 0; left -= min(left, partitionsPerRequest) {
 		n := min(left, partitionsPerRequest)
 		if err := d.change(ctx, node.NameDeletePartitions, codec.DeletePartitions(t.Stream, t.Name, n), n); err != nil {
@@ -293,7 +289,7 @@ func (d *Driver) replacePartitions(ctx context.Context, t driver.Topic, count ui
 }
 
 // awaitBuilt waits until the server has built all partitions of a topic, for as long as it makes progress.
-func (d *Driver) awaitBuilt(ctx context.Context, t driver.Topic, count uint32) error {
+func (d server09) awaitBuilt(ctx context.Context, t driver.Topic, count uint32) error {
 	if err := backoff.Sleep(ctx, headStart); err != nil {
 		return err
 	}
@@ -317,7 +313,7 @@ func (d *Driver) awaitBuilt(ctx context.Context, t driver.Topic, count uint32) e
 }
 
 // responds reports whether the server is up, or comes back within the request timeout.
-func (d *Driver) responds(ctx context.Context) bool {
+func (d server09) responds(ctx context.Context) bool {
 	for retries := d.newRetries(); !d.Up(); {
 		if retries.wait(ctx, driver.ErrTimeout) != nil {
 			return false
@@ -329,7 +325,7 @@ func (d *Driver) responds(ctx context.Context) bool {
 // awaitWritable waits until the server has built a partition. Until then, the server holds writes back or refuses
 // them. So awaitWritable tries to store an invalid consumer offset, and takes the rejection of that offset as proof.
 // It returns errOffsetStored if the server accepts the offset.
-func (d *Driver) awaitWritable(ctx context.Context, p partition, work time.Duration) error {
+func (d server09) awaitWritable(ctx context.Context, p partition, work time.Duration) error {
 	invalid := codec.StoreConsumerOffset(barrierConsumer, p.topic.Stream, p.topic.Name, p.id, 1<<64-1)
 	switch _, err := d.exchange(ctx, p, node.Request{Request: invalid, Lane: d.prober.lane, Name: node.NameBarrier, Work: work}); {
 	case err == nil:

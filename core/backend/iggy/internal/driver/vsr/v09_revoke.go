@@ -29,8 +29,7 @@ import (
 //   - A send is checked only by the shard that has its connection. That shard logs the old connection out
 //     if the new one reaches it too, and the list of clients then shows no user for it.
 //
-// Both were tested on 0.9.0-edge.5. The protocol crate of 0.9.0 documents the first, and the server's later source
-// still has the second. In case a server differs, the gateway goes on after the settler's timeout.
+// Only the first is documented. In case a server differs, the gateway goes on after the settler's timeout.
 //
 // Writer epochs would hide late sends without the server's help. A lone gateway stamps them only under a
 // timed lease, as behind a proxy, because they enlarge every message and delay a restart after a crash.

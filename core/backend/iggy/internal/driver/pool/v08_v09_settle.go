@@ -15,9 +15,6 @@ import (
 	"github.com/iggykafka/gateway/internal/util/backoff"
 )
 
-// Pacing is the backoff of all repeated requests.
-var Pacing = backoff.Policy{First: 5 * time.Millisecond, Max: 200 * time.Millisecond}
-
 const (
 	// blindWait is the fixed time that Await waits if the Iggy user may not list clients.
 	blindWait = time.Second

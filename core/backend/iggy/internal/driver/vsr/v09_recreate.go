@@ -17,7 +17,7 @@ func (d server09) awaitReplaced(ctx context.Context, t driver.Topic, first, end 
 		p := partition{t, id}
 		polled, err := d.poll(ctx, p, iggcon.OffsetPollingStrategy(0), 1)
 		// A new partition is empty, so these may be the old one's messages. awaitWritable returns once the server has
-		// built the new partition (see leftovers.go).
+		// built the new partition (see v09_leftovers.go).
 		if err == nil && (len(polled.Messages) > 0 || polled.Current > 0) {
 			err = d.awaitWritable(ctx, p, 0)
 		}

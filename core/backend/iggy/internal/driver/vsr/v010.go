@@ -14,14 +14,14 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/vsr/node"
 )
 
-// server010 is the version for Iggy 0.10. It was written from Apache's manual and client crates,
-// and has not run against a server. So it believes a write only with the server's proof of its
-// commit, and never relies on the server to recognize a repeated send.
+// server010 is the version for Iggy 0.10. It believes a write only with the server's proof of its commit. It never
+// relies on the server to recognize a repeated send, because that works only within one session.
 type server010 struct{ *Driver }
 
 func (d server010) capabilities(caps *driver.Capabilities) {
 	caps.Protocol, caps.TopicReplicas, caps.LateWrites = driver.Protocol010, true, true
 	caps.Barrier, caps.Incarnations, caps.Arrivals, caps.Segments = d, d, d, d
+	caps.LowestStreamID = true
 	caps.ExternalGroups, caps.Sessions, caps.Encryption = d, d, d
 }
 
@@ -102,8 +102,16 @@ func (d server010) sendBarrier(ctx context.Context, p partition) (*route, error)
 	return nil, driver.Unavailable(errNoCommitter) // the caller tries again
 }
 
+func (d server010) changeMetadata(ctx context.Context, r node.Request) error {
+	_, err := d.exchange(ctx, metadata, r)
+	if lost, ok := errors.AsType[*pool.LostError](err); ok {
+		return d.recoverChange(ctx, r, lost, err)
+	}
+	return err
+}
+
 // recoverChange continues the write's session and repeats the same bytes. The server executes
-// them at most once, and responds with the first result.
+// them at most once, and responds with the first result. If it cannot give that, the result is unanswered.
 func (d server010) recoverChange(ctx context.Context, r node.Request, lost *pool.LostError, unanswered error) error {
 	if !r.Repeatable() {
 		return unanswered
