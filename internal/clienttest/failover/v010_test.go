@@ -44,7 +44,7 @@ func movingCluster(t *testing.T) *iggytest.FakeNodes {
 // TestHistoryOn010 is the short version of TestStressSingleServer for server 0.10.
 func TestHistoryOn010(t *testing.T) {
 	t.Parallel()
-	server := fake010(t, iggytest.StandIn(t, iggytest.At(iggytest.V010), iggytest.ReadErrors()))
+	server := fake010(t, iggytest.StandIn(t, iggytest.At(iggytest.V010)))
 	startAlone(t, server, "--iggy.lease_time", endlessLease.String()).check(killServer, loseAcks, delaySend(server), expireSessions(server), corruptRecord)
 }
 

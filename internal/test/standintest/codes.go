@@ -58,6 +58,7 @@ const (
 	errUnknownProducer      = 94
 	errPartitionRequired    = 95
 	errInvalidReplication   = 2018
+	errPartitionLimit       = 2022
 	errResizeDisabled       = 2023
 	errCannotReadMessage    = 4011
 	errNotUpdatable         = 4103

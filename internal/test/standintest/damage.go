@@ -58,7 +58,7 @@ func (d *disk) Unreadable(streamName, topicName string, id uint32, offset uint64
 
 // Corrupt gives a wrong checksum to the batch of server 0.9 or 0.10 that has the first message with
 // a text. Until repair is called, a poll returns only the messages before that batch, with
-// status 0 and the true current offset.
+// status 0 and the true current offset. A waiting poll of server 0.10 that starts at that batch gets status 4011.
 func (d *disk) Corrupt(text string) (repair func(), err error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()

@@ -40,9 +40,8 @@ type Options struct {
 	// SessionTimeout is how long a session of server 0.10 lasts without a request; 0 is
 	// Iggy's default of 36 s.
 	SessionTimeout time.Duration
-	// ReadErrors makes server 0.10 refuse a poll that starts at a corrupt batch, with status
-	// 4011. Otherwise that poll is empty.
-	ReadErrors bool
+	// PartitionLimit, unless it is 0, is the number of partitions that server 0.10 allows in all.
+	PartitionLimit int
 	// Network, if not nil, replaces the operating system's network, for example with a simulated one.
 	Network network.Network
 }
@@ -91,7 +90,7 @@ func New(o Options) (*Server, error) {
 	s := &Server{options: o, port: port, changes: &changes{next: make(chan struct{})}}
 	s.disk = &disk{mu: &s.mu, options: o}
 	s.rules = &rules{mu: &s.mu}
-	s.accounts = &accounts{options: o, tokens: map[string]token{}}
+	s.accounts = &accounts{options: o, disk: s.disk, tokens: map[string]token{}}
 	s.accounts.users.add(&user{id: rootUser, name: o.Username, password: o.Password, status: active, permissions: rootPermissions, created: stamp().now})
 	s.cluster = &cluster{mu: &s.mu, options: o, address: s.Address(), disk: s.disk, changes: s.changes}
 	s.catalog = &catalog{mu: &s.mu, options: o, disk: s.disk, cluster: s.cluster, accounts: s.accounts}

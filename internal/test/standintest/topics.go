@@ -196,11 +196,21 @@ func (cat *catalog) createPartitions(_ *conn, body *reader) (uint32, []byte) {
 		return errTooManyPartitions, nil
 	}
 	st, t, status := cat.disk.find(streamID, topicID)
-	if status == 0 {
-		t.grow(int(count), stamp())
-		cat.disk.occupy(st, t, len(t.partitions)-int(count))
+	if status != 0 {
+		return status, nil
 	}
-	return status, nil
+	if cat.exceedsLimit(count) {
+		return errPartitionLimit, nil
+	}
+	t.grow(int(count), stamp())
+	cat.disk.occupy(st, t, len(t.partitions)-int(count))
+	return 0, nil
+}
+
+// exceedsLimit reports whether count more partitions would exceed Options.PartitionLimit.
+func (cat *catalog) exceedsLimit(count uint32) bool {
+	limit := cat.options.PartitionLimit
+	return limit > 0 && len(slices.Collect(cat.disk.partitions))+int(count) > limit
 }
 
 func (cat *catalog) deletePartitions(_ *conn, body *reader) (uint32, []byte) {

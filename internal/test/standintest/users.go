@@ -13,6 +13,7 @@ const (
 // accounts holds users and their tokens. The server's mu is held in all of its methods.
 type accounts struct {
 	options Options
+	disk    *disk
 
 	users  slab[user]
 	tokens map[string]token // by secret
@@ -141,6 +142,9 @@ func (a *accounts) createUser(c *conn, body *reader) (uint32, []byte) {
 	case a.userNamed(u.name) != nil:
 		return errUserExists, nil
 	}
+	if _, status := a.existingGrants(u.permissions); status != 0 {
+		return status, nil
+	}
 	u.id = a.users.add(u)
 	var w writer
 	a.describeUser(&w, u)
@@ -205,6 +209,9 @@ func (a *accounts) updatePermissions(c *conn, body *reader) (uint32, []byte) {
 		return body.failed, nil
 	case u.id == rootUser:
 		return errCannotChangePermissions, nil
+	}
+	if _, status := a.existingGrants(permissions); status != 0 {
+		return status, nil
 	}
 	u.permissions = permissions
 	return 0, nil

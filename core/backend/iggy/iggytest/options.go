@@ -28,7 +28,7 @@ type options struct {
 	version        Version
 	protocol       uint32
 	oldestProtocol uint32
-	readErrors     bool
+	partitionLimit int
 	sessionTimeout time.Duration
 	network        network.Network
 	skew           time.Duration
@@ -72,10 +72,12 @@ func Lossy(n int) Option {
 	return func(o *options) { o.lose, o.lossy = n, true }
 }
 
-// ReadErrors makes the fake of server 0.10 refuse a poll that starts at a corrupt batch, with
-// status 4011. Otherwise that poll is empty.
-func ReadErrors() Option {
-	return func(o *options) { o.readErrors = true }
+// PartitionLimit sets the number of partitions that server 0.10 allows in all.
+func PartitionLimit(n int) Option {
+	return func(o *options) {
+		o.partitionLimit = n
+		o.env = append(o.env, "IGGY_METADATA_PARTITIONS_MAX="+strconv.Itoa(n))
+	}
 }
 
 // SessionTimeout sets how long a session of the fake of server 0.10 lasts without a request.
