@@ -31,7 +31,7 @@ func list[T any](r *response, decode func(*response) T) (elements []T) {
 }
 
 func (r *response) stats() iggcon.Stats {
-	const partitionsAt, diskSize = 92, 16
+	const partitionsAt, diskSize = 84, 16
 	disk := response{r.rest[len(r.rest)-diskSize:]}
 	r.take(partitionsAt)
 	return iggcon.Stats{PartitionsCount: r.u32(), FreeDiskSpace: disk.u64(), TotalDiskSpace: disk.u64()}

@@ -106,7 +106,7 @@ func collect(opts []Option) options {
 // environment returns the environment variables for iggy-server.
 func (o options) environment(address, data string) []string {
 	system := "IGGY_"
-	if o.version == V08 {
+	if o.version == V08 || o.version == V09Prerelease {
 		system = "IGGY_SYSTEM_"
 	}
 	env := []string{
@@ -118,9 +118,9 @@ func (o options) environment(address, data string) []string {
 	if o.version == V08 {
 		env = append(env, o.storage08()...)
 	} else {
-		env = append(env, "IGGY_SHARDING_PIN_CORES=false", "IGGY_TELEMETRY_ENABLED=false")
+		env = append(env, system+"SHARDING_PIN_CORES=false", "IGGY_TELEMETRY_ENABLED=false")
 	}
-	if o.version == V09 {
+	if o.version == V09 || o.version == V09Prerelease {
 		env = append(env, "IGGY_PERSONAL_ACCESS_TOKEN_CLEANER_ENABLED=false") // it panics at the first expired token
 	}
 	if o.cert != "" {

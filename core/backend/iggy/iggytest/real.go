@@ -53,10 +53,12 @@ func Real(t testing.TB, opts ...Option) *Process {
 // findOrSkip returns the path of a version's iggy-server.
 func findOrSkip(t testing.TB, v Version) string {
 	t.Helper()
-	name, absent := "", "Iggy "+string(v)+" exists only as a fake"
+	var name, absent string
 	switch v {
 	case V08:
 		name, absent = cmp.Or(os.Getenv("IGGY_SERVER"), "iggy-server"), Absent
+	case V09Prerelease:
+		name, absent = os.Getenv("IGGY_SERVER_0_9_PRERELEASE"), "no iggy-server in IGGY_SERVER_0_9_PRERELEASE"
 	case V09:
 		name, absent = os.Getenv("IGGY_SERVER_0_9"), "no iggy-server in IGGY_SERVER_0_9"
 	case V010:

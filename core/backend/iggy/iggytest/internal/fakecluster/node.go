@@ -26,7 +26,6 @@ type Node struct {
 	partitionsSince time.Time
 	// wasLeader and wasPrimary are what a node that is cut off believes itself to be.
 	wasLeader, wasPrimary bool
-	uncommitted           uncommitted
 }
 
 // Address is host:port.
@@ -65,12 +64,6 @@ func (n *Node) change(apply func()) {
 	apply()
 	if n.connected() {
 		n.applyDeletions(horizon)
-	}
-	for _, other := range c.nodes {
-		// A node loses its uncommitted messages when it is killed, or when it is part of a quorum again.
-		if other.listener == nil || other.connected() && c.hasQuorum() {
-			clear(other.uncommitted)
-		}
 	}
 	c.changed.Broadcast()
 }
