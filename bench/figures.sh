@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Usage: KAFKA_HOME=DIRECTORY IGGY_SERVER_0_9=PROGRAM bench/figures.sh [PART...]
+# Usage: KAFKA_HOME=DIRECTORY IGGY_SERVER_0_10=PROGRAM bench/figures.sh [PART...]
 #
 # Repeats the figures of docs/performance.md and bench/README.md, and prints bench's tables. It starts all servers
 # itself, on loopback, with their data in TMPDIR. Kafka takes the ports 19092 to 19094, one gateway 19095, and one Iggy 19096.
@@ -46,7 +46,7 @@ for part in "${parts[@]}"; do
 	fi
 done
 : "${KAFKA_HOME:?must name the directory of Kafka 4.4}"
-: "${IGGY_SERVER_0_9:?must name an iggy-server 0.9 that was compiled with opt-level=3}"
+: "${IGGY_SERVER_0_10:?must name an iggy-server 0.10 that was compiled with opt-level=3}"
 rounds=${ROUNDS:-4}
 many_rounds=$((2 * rounds))
 few_rounds=$((rounds / 2 + 1))
@@ -118,13 +118,13 @@ start_kafka() {
 
 # formats SERVERS FLAG... compares the embedded store and the formats on Iggy.
 formats() {
-	"$bench" formats -iggy "$IGGY_SERVER_0_9" -gateway "$gateway" -baseline "${BASELINE:-}" -rounds "$rounds" -limit 1h \
+	"$bench" formats -iggy "$IGGY_SERVER_0_10" -gateway "$gateway" -baseline "${BASELINE:-}" -rounds "$rounds" -limit 1h \
 		-servers "$1,baseline-batch" "${@:2}"
 }
 
 # operations FLAG... compares the CPU time for each operation.
 operations() {
-	"$bench" clients -iggy "$IGGY_SERVER_0_9" -gateway "$gateway" -baseline "${BASELINE:-}" -rounds "$rounds" -duration 200ms "$@"
+	"$bench" clients -iggy "$IGGY_SERVER_0_10" -gateway "$gateway" -baseline "${BASELINE:-}" -rounds "$rounds" -duration 200ms "$@"
 }
 
 # Latency is measured in a command of its own. Two seconds after a large load, a virtual machine can stall while it
@@ -291,12 +291,12 @@ network() {
 }
 
 codec() {
-	"$bench" formats -iggy "$IGGY_SERVER_0_9" -gateway "$(gateway_with uncompressed --iggy.fetch_compression=none)" -baseline "$gateway" \
+	"$bench" formats -iggy "$IGGY_SERVER_0_10" -gateway "$(gateway_with uncompressed --iggy.fetch_compression=none)" -baseline "$gateway" \
 		-rounds "$many_rounds" -fsync=false -servers record,baseline -only zstd-16k -bytes 80000000
 }
 
 failover() {
-	"$bench" scaleout -iggy "$IGGY_SERVER_0_9" -gateway "$gateway"
+	"$bench" scaleout -iggy "$IGGY_SERVER_0_10" -gateway "$gateway"
 }
 
 footprint() {
@@ -324,10 +324,9 @@ start_backend() {
 	if [ "$1" = iggy ]; then
 		storage=(--storage.backend iggy --iggy.address 127.0.0.1:19096 --iggy.durability write)
 		start iggy 'server running' IGGY_ROOT_USERNAME=iggy IGGY_ROOT_PASSWORD=iggy IGGY_TCP_ADDRESS=127.0.0.1:19096 \
-			IGGY_HTTP_ENABLED=false IGGY_QUIC_ENABLED=false IGGY_WEBSOCKET_ENABLED=false IGGY_SYSTEM_PATH="$2" \
-			IGGY_PERSONAL_ACCESS_TOKEN_CLEANER_ENABLED=false \
-			IGGY_SYSTEM_LOGGING_FILE_ENABLED=false IGGY_SYSTEM_SHARDING_CPU_ALLOCATION=1 IGGY_SYSTEM_SHARDING_PIN_CORES=false \
-			env -u IGGY_SERVER_0_9 "$IGGY_SERVER_0_9" # it refuses variables that it does not know
+			IGGY_HTTP_ENABLED=false IGGY_QUIC_ENABLED=false IGGY_WEBSOCKET_ENABLED=false IGGY_PATH="$2" \
+			IGGY_LOGGING_FILE_ENABLED=false IGGY_SHARDING_CPU_ALLOCATION=1 IGGY_SHARDING_PIN_CORES=false \
+			"$IGGY_SERVER_0_10"
 	fi
 	start gateway 'is ready on' "$gateway" --listen 127.0.0.1:19095 --admin.listen= --log.level warn "${storage[@]}"
 }

@@ -61,7 +61,7 @@ func (d *formatsRun) addServerFlags(flags *flag.FlagSet) (iggy, kafka *string) {
 	flags.Func("servers", servers, oneOrMore(&d.servers, setOf(formatServers)))
 	flags.BoolVar(&d.fsync, "fsync", true, "let the gateways call fsync, as they do by default")
 	d.production.addFlags(flags)
-	return flags.String("iggy", "", "iggy-server binary, 0.9"), flags.String("kafka", "", "address of a Kafka broker on this machine")
+	return flags.String("iggy", "", "iggy-server binary, 0.9 or later"), flags.String("kafka", "", "address of a Kafka broker on this machine")
 }
 
 // runFormats compares the two formats on Iggy with each other, the embedded store, an earlier build and Kafka.

@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-// pingIggy returns nil if an Iggy server, 0.8 or 0.9, responds at an address.
+// pingIggy returns nil if an Iggy server of any version responds at an address.
 func pingIggy(address string) error {
 	c, err := net.DialTimeout("tcp", address, connectTimeout)
 	if err != nil {
@@ -29,10 +29,10 @@ func pingIggy(address string) error {
 }
 
 // iggyPingFrame returns a request that is a ping in both of Iggy's protocols. Iggy 0.8 reads a length and
-// a code from its first 8 bytes, and Iggy 0.9 reads all of it as a header.
+// a code from its first 8 bytes, and later servers read all of it as a header.
 func iggyPingFrame() []byte {
 	const frameBytes, pingCode, kindRequest, operationRead = 256, 1, 5, 2
-	const atSize, atKind, atClientID, atOperation, atCode = 48, 60, 128, 176, 196 // in the header of Iggy 0.9
+	const atSize, atKind, atClientID, atOperation, atCode = 48, 60, 128, 176, 196 // in that header
 	le, frame := binary.LittleEndian, make([]byte, frameBytes)
 	le.PutUint32(frame, frameBytes-4)
 	le.PutUint32(frame[4:], pingCode)

@@ -9,7 +9,7 @@ import (
 )
 
 func TestPingSpeaksEachProtocol(t *testing.T) {
-	iggytest.EachOf(t, []iggytest.Version{iggytest.V08, iggytest.V09}, func(t *testing.T, start iggytest.Start) {
+	iggytest.EachOf(t, []iggytest.Version{iggytest.V08, iggytest.V09, iggytest.V010}, func(t *testing.T, start iggytest.Start) {
 		require.NoError(t, pingIggy(start(t).Address()))
 	})
 }

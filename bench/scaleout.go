@@ -25,7 +25,7 @@ type scaleOut struct {
 func runScaleOut(ctx context.Context, args []string, out io.Writer) error {
 	var s scaleOut
 	flags := flag.NewFlagSet("bench "+scaleOutCommand, flag.ContinueOnError)
-	iggy := flags.String("iggy", "", "iggy-server binary, 0.8 or 0.9")
+	iggy := flags.String("iggy", "", "iggy-server binary")
 	flags.StringVar(&s.gateway, "gateway", "", "kafka-gateway binary")
 	flags.DurationVar(&s.lease, "lease", 10*time.Second, "iggy.lease_time of the gateways")
 	verbose := flags.Bool("v", false, "print the gateways' logs")

@@ -117,14 +117,12 @@ func startIggy(ctx context.Context, binary string) (*localServer, error) {
 		return nil, fmt.Errorf("%s --version: %w", binary, err)
 	}
 	system := []string{"PATH=" + s.dir, "LOGGING_FILE_ENABLED=false", "SHARDING_CPU_ALLOCATION=1"}
-	prefix := "IGGY_SYSTEM_"
+	prefix := "IGGY_"
 	if bytes.Contains(version, []byte(" 0.8.")) {
+		prefix = "IGGY_SYSTEM_"
 		system = append(system, "PARTITION_MESSAGES_REQUIRED_TO_SAVE=1")
 	} else {
 		system = append(system, "SHARDING_PIN_CORES=false")
-		if !bytes.Contains(version, []byte("0.9.0-edge")) {
-			prefix = "IGGY_"
-		}
 	}
 	s.cmd.Env = []string{
 		"IGGY_ROOT_USERNAME=iggy", "IGGY_ROOT_PASSWORD=iggy", "IGGY_TCP_ADDRESS=" + s.addr,

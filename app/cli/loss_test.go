@@ -108,7 +108,7 @@ func TestAcceptLoss(t *testing.T) {
 
 // startUncachedOrders starts a gateway that reads the topic orders from Iggy every time. run returns a command's output on one line.
 func startUncachedOrders(t *testing.T) (server *iggytest.Standin, addr string, run func(input, command string) string) {
-	server = iggytest.StandIn(t, iggytest.At(iggytest.V09))
+	server = iggytest.StandIn(t, iggytest.At(iggytest.V010))
 	addr = gatewaytest.Start(t, gatewaytest.Iggy(server.Address(), "shop"), gatewaytest.Config(func(c *app.Config) { c.Iggy.CacheBytes = 0 }))
 	run = func(input, command string) string {
 		out, err := executeWithInput(t, input, append(strings.Fields(command), "-b", addr)...)

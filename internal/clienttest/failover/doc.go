@@ -11,5 +11,5 @@
 // The tag clients adds librdkafka and Java. IGGY_TEST_VERSION selects a version of Iggy, and
 // KAFKA_GATEWAY_TEST_BINARY another gateway:
 //
-//	IGGY_SERVER=... IGGY_SERVER_0_9=... go test -tags stress,clients -v -timeout 2h -run TestStress ./internal/clienttest/failover
+//	IGGY_SERVER_0_10=... go test -tags stress,clients -v -timeout 2h -run TestStress ./internal/clienttest/failover
 package failover

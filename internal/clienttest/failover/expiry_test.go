@@ -13,7 +13,7 @@ import (
 // TestHistory is the short version of the stress tests, for a pair with the durable coordinator.
 func TestHistory(t *testing.T) {
 	t.Parallel()
-	for _, version := range versions(iggytest.V08, iggytest.V09) {
+	for _, version := range versions(iggytest.V08, iggytest.V09, iggytest.V010) {
 		t.Run(string(version), func(t *testing.T) {
 			t.Parallel()
 			faults := []fault{pauseGateway, cutGateway, isolateGateway}

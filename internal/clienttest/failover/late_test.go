@@ -16,7 +16,7 @@ import (
 // A gateway is paused with a send in transit, which reaches Iggy after the takeover.
 func TestLateWrite(t *testing.T) {
 	t.Parallel()
-	iggytest.EachOf(t, []iggytest.Version{iggytest.V08, iggytest.V09}, func(t *testing.T, start iggytest.Start) {
+	iggytest.EachOf(t, []iggytest.Version{iggytest.V08, iggytest.V09, iggytest.V010}, func(t *testing.T, start iggytest.Start) {
 		t.Parallel()
 		testLateWrite(t, start(t, iggytest.NoFsync()))
 	})

@@ -17,7 +17,7 @@ func TestStressSeveralGateways(t *testing.T) {
 }
 
 func TestStressQueueOnSeveralGateways(t *testing.T) {
-	iggytest.EachOf(t, versions(iggytest.V08, iggytest.V09), func(t *testing.T, start iggytest.Start) {
+	iggytest.EachOf(t, versions(iggytest.V08, iggytest.V09, iggytest.V010), func(t *testing.T, start iggytest.Start) {
 		s := startThree(t, start(t, iggytest.NoFsync()))
 		s.checkQueue(killNode.ofMember(), joinNode, pauseNode.ofController(), terminateNode.ofController(), isolateMember)
 		s.requireMoves()

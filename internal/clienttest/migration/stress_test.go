@@ -13,5 +13,5 @@ func TestStressBetweenEmbeddedStores(t *testing.T) {
 }
 
 func TestStressIggyUpgrade(t *testing.T) {
-	between(t, startOnIggy(t, iggytest.V08), startOnIggy(t, iggytest.V09), 15)
+	between(t, startOnIggy(t, iggytest.V08), startOnIggy(t, iggytest.V010), 15)
 }

@@ -9,7 +9,7 @@ import (
 	"github.com/iggykafka/gateway/internal/test/sim"
 )
 
-// TestStressDisaster is TestDisaster in real time, with three gateways on a real Iggy 0.9 as the replica.
+// TestStressDisaster is TestDisaster in real time, with three gateways on a real Iggy 0.10 as the replica.
 func TestStressDisaster(t *testing.T) {
-	disaster(t, *first, sim.Spec{Mode: sim.Active, Gateways: 3, Server: iggytest.Real(t, iggytest.At(iggytest.V09), iggytest.NoFsync())})
+	disaster(t, *first, sim.Spec{Mode: sim.Active, Gateways: 3, Server: iggytest.Real(t, iggytest.At(iggytest.V010), iggytest.NoFsync())})
 }

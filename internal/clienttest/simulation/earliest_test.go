@@ -17,7 +17,7 @@ import (
 func TestResetToEarliestWithSeveralGateways(t *testing.T) {
 	const partitions, earliest = 6, -2
 	sim.Run(t, func(t *testing.T) {
-		d := sim.Start(t, sim.Spec{Mode: sim.Active, Gateways: 3, Iggy: iggytest.V09})
+		d := sim.Start(t, sim.Spec{Mode: sim.Active, Gateways: 3, Iggy: iggytest.V010})
 		client := d.Client(kgo.RecordPartitioner(kgo.ManualPartitioner()))
 		defer client.Close()
 		ctx, admin := t.Context(), kadm.NewClient(client)

@@ -42,7 +42,7 @@ func newPlan(seed uint64, forced iggytest.Format) plan {
 	random := rand.New(rand.NewPCG(seed, seed))
 	p := plan{
 		Mode:        pick(random, sim.Single, sim.Standby, sim.Active, sim.Active),
-		Iggy:        pick(random, iggytest.V08, iggytest.V09, iggytest.V010),
+		Iggy:        pick(random, iggytest.V08, iggytest.V010, iggytest.V09, iggytest.V010, iggytest.V010, iggytest.V010),
 		Coordinator: pick(random, "durable", "durable", "memory"),
 		Lease:       pick(random, 2*time.Second, 2*time.Second, 2*time.Second, 4*time.Second),
 		CacheBytes:  pick[int64](random, 0, 64<<20),

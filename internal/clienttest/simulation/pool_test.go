@@ -30,10 +30,10 @@ const poolInput, poolOutput, poolGroup = "input", "output", "copiers"
 func simulatePool(t *testing.T, seed uint64) {
 	random := rand.New(rand.NewPCG(seed, seed))
 	specs := []sim.Spec{
-		{Mode: sim.Active, Gateways: 2, Iggy: iggytest.V09, Format: iggytest.BatchFormat},
+		{Mode: sim.Active, Gateways: 2, Iggy: iggytest.V010, Format: iggytest.BatchFormat},
 		{Mode: sim.Single, Embedded: true},
 		{Mode: sim.Single, Iggy: iggytest.V08},
-		{Mode: sim.Standby, Gateways: 2, Iggy: iggytest.V09},
+		{Mode: sim.Standby, Gateways: 2, Iggy: iggytest.V010},
 	}
 	spec := specs[seed%uint64(len(specs))]
 	spec.Seed = seed

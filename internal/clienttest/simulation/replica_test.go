@@ -98,7 +98,7 @@ type replicaScene struct {
 func newReplicaScene(t *testing.T, seed uint64) *replicaScene {
 	s := &replicaScene{t: t, random: rand.New(rand.NewPCG(seed, 3))}
 	s.Deployment = sim.New(t, sim.Spec{
-		Iggy: iggytest.V09, Seed: seed, Latency: pick(s.random, time.Millisecond, 10*time.Millisecond), Jitter: 5 * time.Millisecond, Log: os.Stdout,
+		Iggy: iggytest.V010, Seed: seed, Latency: pick(s.random, time.Millisecond, 10*time.Millisecond), Jitter: 5 * time.Millisecond, Log: os.Stdout,
 		Configure: func(c *app.Config) {
 			c.Groups.Coordinator, c.Storage.Dir, c.Storage.Compaction.Interval = "durable", "/data", 5*time.Second
 			c.Authorization.Authorizer, c.Authorization.AllowIfNoACL = "acls", true

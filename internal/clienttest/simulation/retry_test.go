@@ -24,8 +24,8 @@ import (
 func TestTransactionalRetryAfterACrash(t *testing.T) {
 	for name, spec := range map[string]sim.Spec{
 		"embedded":      {Embedded: true},
-		"record format": {Mode: sim.Standby, Gateways: 2, Iggy: iggytest.V09},
-		"batch format":  {Mode: sim.Standby, Gateways: 2, Iggy: iggytest.V09, Format: iggytest.BatchFormat},
+		"record format": {Mode: sim.Standby, Gateways: 2, Iggy: iggytest.V010},
+		"batch format":  {Mode: sim.Standby, Gateways: 2, Iggy: iggytest.V010, Format: iggytest.BatchFormat},
 	} {
 		for protocol, versions := range map[string]*kversion.Versions{"version 1": kversion.V3_7_0(), "version 2": kversion.Stable()} {
 			t.Run(name+"/"+protocol, func(t *testing.T) {

@@ -66,7 +66,7 @@ func newRewritePlan(seed uint64) rewritePlan {
 	general := newPlan(seed, iggytest.BatchFormat)
 	p := rewritePlan{
 		plan: plan{
-			Mode: general.Mode, Gateways: min(general.Gateways, 3), Iggy: pick(random, iggytest.V09, iggytest.V09, iggytest.V010),
+			Mode: general.Mode, Gateways: min(general.Gateways, 3), Iggy: pick(random, iggytest.V09, iggytest.V010, iggytest.V010),
 			Format: pick(random, iggytest.BatchFormat, iggytest.BatchFormat, iggytest.RecordFormat), Cluster: random.IntN(6) == 0, Coordinator: general.Coordinator,
 			Lease: 2 * time.Second, CacheBytes: general.CacheBytes, Latency: general.Latency, Jitter: general.Jitter,
 		},

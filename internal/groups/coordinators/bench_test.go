@@ -37,7 +37,7 @@ func BenchmarkLeftovers(b *testing.B) {
 			measureLeftovers(b, n, func() closer { return openEmbedded(b, cfg) })
 		})
 		b.Run(fmt.Sprint("iggy/", n), func(b *testing.B) {
-			server := iggytest.Real(b, iggytest.At(iggytest.V09), iggytest.NoFsync())
+			server := iggytest.Real(b, iggytest.At(iggytest.V010), iggytest.NoFsync())
 			measureLeftovers(b, n, func() closer { return openIggy(b, server) })
 		})
 	}

@@ -99,7 +99,7 @@ func TestTrafficIsCountedOnEveryPath(t *testing.T) {
 		}
 		startMetered(t, opts...).testPaths()
 	})
-	iggytest.EachOf(t, []iggytest.Version{iggytest.V09}, func(t *testing.T, start iggytest.Start) {
+	iggytest.EachOf(t, []iggytest.Version{iggytest.V010}, func(t *testing.T, start iggytest.Start) {
 		startMetered(t, gatewaytest.Iggy(start(t, iggytest.NoFsync()).Address(), "traffic")).testPaths()
 	})
 }

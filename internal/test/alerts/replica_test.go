@@ -89,7 +89,7 @@ func TestAlertsOfAPair(t *testing.T) {
 func TestAlertIfOnlyAStandbyHasTheSource(t *testing.T) {
 	evaluate(t, func(t *testing.T, s *scraper) {
 		spec := specOf(sim.Standby)
-		spec.Gateways, spec.Iggy = 1, iggytest.V09
+		spec.Gateways, spec.Iggy = 1, iggytest.V010
 		d := sim.Start(t, spec)
 		standby, source := d.Add(), d.Add()
 		source.Config.Storage.Backend, source.Config.Storage.Dir, source.Config.Iggy.Standby = "embedded", "/data", false

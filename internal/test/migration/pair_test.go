@@ -33,7 +33,7 @@ func start(t *testing.T, opts ...gatewaytest.Option) *migratetest.Side {
 }
 
 func onIggy(t *testing.T) gatewaytest.Option {
-	return gatewaytest.Iggy(iggytest.StandIn(t, iggytest.At(iggytest.V09)).Address(), "kafka")
+	return gatewaytest.Iggy(iggytest.StandIn(t, iggytest.At(iggytest.V010)).Address(), "kafka")
 }
 
 // eachBackend runs a test with the embedded store and with the fake Iggy.

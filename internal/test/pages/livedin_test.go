@@ -42,7 +42,7 @@ func newSession(t *testing.T, program string, flags ...string) session {
 
 // newIggySession starts a gateway on a fake Iggy server.
 func newIggySession(t *testing.T, program string) session {
-	server := iggytest.StandIn(t, iggytest.At(iggytest.V09))
+	server := iggytest.StandIn(t, iggytest.At(iggytest.V010))
 	return newSession(t, program, "--storage.backend=iggy", "--iggy.address="+server.Address(),
 		"--iggy.username="+iggytest.Username, "--iggy.password="+iggytest.Password, "--iggy.compaction.interval=1s")
 }

@@ -20,7 +20,7 @@ func TestAbandonedConnectionStoresNoRejectedBatch(t *testing.T) {
 	t.Run("middleware", func(t *testing.T) {
 		rejectAndSendLate(t, gatewaytest.Start(t, plugin.New("pass", plugin.Around(passProduce))))
 	})
-	iggytest.EachOf(t, []iggytest.Version{iggytest.V08, iggytest.V09}, func(t *testing.T, start iggytest.Start) {
+	iggytest.EachOf(t, []iggytest.Version{iggytest.V08, iggytest.V09, iggytest.V010}, func(t *testing.T, start iggytest.Start) {
 		rejectAndSendLate(t, gatewaytest.Start(t, gatewaytest.Iggy(start(t).Address(), "abandoned")))
 	})
 }

@@ -155,8 +155,8 @@ func TestFastPathsBehindWrappers(t *testing.T) {
 			sim.Spec{Embedded: true, Configure: func(c *app.Config) { c.Storage.Sync = true }},
 			[]string{overlap, produceSyncs, fastpath.SharedCommitSyncs, attached},
 		},
-		"Iggy":      {sim.Spec{Iggy: iggytest.V09}, onIggy},
-		"scale-out": {sim.Spec{Iggy: iggytest.V09, Mode: sim.Active}, onIggy},
+		"Iggy":      {sim.Spec{Iggy: iggytest.V010}, onIggy},
+		"scale-out": {sim.Spec{Iggy: iggytest.V010, Mode: sim.Active}, onIggy},
 	} {
 		all, logged := simulated(t, store.spec)
 		require.Subset(t, all, store.paths, "%s, behind the gateway's own wrappers", name)

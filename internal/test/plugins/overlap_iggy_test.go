@@ -39,7 +39,7 @@ func (s *unreliableStore) Append(ctx context.Context, batches []backend.Append) 
 func TestOverlappingRequestsKeepTheOrderOnIggy(t *testing.T) {
 	t.Parallel()
 	const partitions, records = 8, 2000
-	iggytest.EachOf(t, []iggytest.Version{iggytest.V08, iggytest.V09}, func(t *testing.T, start iggytest.Start) {
+	iggytest.EachOf(t, []iggytest.Version{iggytest.V08, iggytest.V09, iggytest.V010}, func(t *testing.T, start iggytest.Start) {
 		store := new(unreliableStore)
 		addr := gatewaytest.Start(t, gatewaytest.Iggy(start(t).Address(), "overlap"),
 			plugin.New("unreliable", plugin.Concurrent, plugin.BackendDecorator(func(next backend.Backend) backend.Backend {

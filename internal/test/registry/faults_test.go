@@ -34,7 +34,7 @@ const faultsPerRun = 10
 func TestIDsUnderFaults(t *testing.T) {
 	for seed := range uint64(*seeds) {
 		for name, spec := range map[string]sim.Spec{
-			"active":   {Mode: sim.Active, Gateways: 3, Iggy: iggytest.V09},
+			"active":   {Mode: sim.Active, Gateways: 3, Iggy: iggytest.V010},
 			"standby":  {Mode: sim.Standby, Gateways: 2, Iggy: iggytest.V010},
 			"embedded": {Embedded: true},
 		} {
@@ -52,7 +52,7 @@ func TestKnownIDsOutlastAnOutage(t *testing.T) {
 }
 
 func outlastOutage(t *testing.T, mode sim.Mode) {
-	d := sim.Start(t, sim.Spec{Mode: mode, Gateways: 1, Iggy: iggytest.V09, Log: io.Discard, Configure: func(c *app.Config) {
+	d := sim.Start(t, sim.Spec{Mode: mode, Gateways: 1, Iggy: iggytest.V010, Log: io.Discard, Configure: func(c *app.Config) {
 		c.Registry.Listen = ":8081"
 		c.Server.Listeners = map[string]server.ListenerConfig{"secure": {Listen: ":9095", Advertise: "gateway:9095", Protocol: "SASL_PLAINTEXT"}}
 		c.SASL.Logins.Mechanisms = []string{"SCRAM-SHA-512"}
@@ -88,7 +88,7 @@ func outlastOutage(t *testing.T, mode sim.Mode) {
 
 func TestDemotedGatewayClosesItsPort(t *testing.T) {
 	sim.Run(t, func(t *testing.T) {
-		d := sim.Start(t, sim.Spec{Mode: sim.Standby, Gateways: 1, Iggy: iggytest.V09, Log: io.Discard,
+		d := sim.Start(t, sim.Spec{Mode: sim.Standby, Gateways: 1, Iggy: iggytest.V010, Log: io.Discard,
 			Configure: func(c *app.Config) { c.Registry.Listen = ":8081" }})
 		client := &http.Client{Transport: &http.Transport{DialContext: d.Clients.DialContext, DisableKeepAlives: true}}
 		responds := func(g *sim.Gateway) bool {

@@ -135,10 +135,10 @@ func TestLostSourceFailsNeitherTheStartNorReadiness(t *testing.T) {
 func TestExactlyOneGatewayFollows(t *testing.T) {
 	for _, mode := range []sim.Mode{sim.Standby, sim.Active} {
 		t.Run(string(mode), func(t *testing.T) {
-			sim.Run(t, func(t *testing.T) { oneFollows(t, sim.Spec{Mode: mode, Gateways: 3, Iggy: iggytest.V09}) })
+			sim.Run(t, func(t *testing.T) { oneFollows(t, sim.Spec{Mode: mode, Gateways: 3, Iggy: iggytest.V010}) })
 		})
 		t.Run(string(mode)+" on a real server", func(t *testing.T) {
-			oneFollows(t, sim.Spec{Mode: mode, Gateways: 3, Server: iggytest.Real(t, iggytest.At(iggytest.V09))})
+			oneFollows(t, sim.Spec{Mode: mode, Gateways: 3, Server: iggytest.Real(t, iggytest.At(iggytest.V010))})
 		})
 	}
 }
@@ -189,7 +189,7 @@ func oneFollows(t *testing.T, spec sim.Spec) {
 
 func TestControllerWithoutTheSettingIsReported(t *testing.T) {
 	sim.Run(t, func(t *testing.T) {
-		s := newScene(t, sim.Spec{Mode: sim.Active, Gateways: 2, Iggy: iggytest.V09})
+		s := newScene(t, sim.Spec{Mode: sim.Active, Gateways: 2, Iggy: iggytest.V010})
 		s.replica.Config.Replica.Source = nil
 		s.start(s.replica)
 		s.start(s.replicas[1])

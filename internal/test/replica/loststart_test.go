@@ -98,7 +98,7 @@ func (s *scene) requireOnlyCopyIsKept() {
 }
 
 func TestReplicaKeepsWhatTheEmbeddedStoreHasLost(t *testing.T) {
-	for _, spec := range []sim.Spec{{Embedded: true}, {Iggy: iggytest.V09}} { // of the replica
+	for _, spec := range []sim.Spec{{Embedded: true}, {Iggy: iggytest.V010}} { // of the replica
 		sim.Run(t, func(t *testing.T) {
 			s := newScene(t, spec)
 			s.copyTwoRecords()
@@ -109,7 +109,7 @@ func TestReplicaKeepsWhatTheEmbeddedStoreHasLost(t *testing.T) {
 }
 
 func TestReplicaKeepsWhatIggyHasLost(t *testing.T) {
-	for _, version := range []iggytest.Version{iggytest.V08, iggytest.V09} {
+	for _, version := range []iggytest.Version{iggytest.V08, iggytest.V09, iggytest.V010} {
 		sim.Run(t, func(t *testing.T) {
 			s := newScene(t, sim.Spec{Iggy: version})
 			s.source.Stop()

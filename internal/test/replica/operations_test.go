@@ -16,7 +16,7 @@ import (
 
 // eachReplica runs a test with one gateway, and with two active ones.
 func eachReplica(t *testing.T, test func(*testing.T, *scene)) {
-	for name, spec := range map[string]sim.Spec{"embedded": {Embedded: true}, "active": {Mode: sim.Active, Gateways: 2, Iggy: iggytest.V09}} {
+	for name, spec := range map[string]sim.Spec{"embedded": {Embedded: true}, "active": {Mode: sim.Active, Gateways: 2, Iggy: iggytest.V010}} {
 		t.Run(name, func(t *testing.T) { sim.Run(t, func(t *testing.T) { test(t, newScene(t, spec)) }) })
 	}
 }
