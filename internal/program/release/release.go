@@ -11,7 +11,7 @@ import (
 const Module = "github.com/iggykafka/gateway"
 
 // Latest is the newest release that this source includes. The changelog and the Helm chart name it too.
-const Latest = "1.0.0-rc.9"
+const Latest = "1.0.0-rc.10"
 
 // Next is the version that this source will become. The changelog has the steps for upgrading to it.
 const Next = "1.0.0"

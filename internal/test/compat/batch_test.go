@@ -44,7 +44,7 @@ func (c *client) describeFormat(topic string) kmsg.DescribeConfigsResponseResour
 func TestFormatIsFixedAtCreation(t *testing.T) {
 	t.Parallel()
 	for name, storage := range map[string][]string{
-		"embedded": embeddedFlags(t.TempDir()), "iggy": iggyFlags(iggytest.StandIn(t, iggytest.At(iggytest.V09))),
+		"embedded": embeddedFlags(t.TempDir()), "iggy": iggyFlags(iggytest.StandIn(t, iggytest.At(iggytest.V010))),
 	} {
 		c := connect(t, current().serve(t, storage...).address())
 		c.createTopic("batch", 1, batchFormat)
@@ -94,7 +94,7 @@ func TestIggy08RefusesTheBatchFormat(t *testing.T) {
 		require.Contains(t, current().try(t, append([]string{"doctor"}, flags...)...).stdout, why)
 		require.Regexp(t, "INVALID_CONFIG.*"+why, connect(t, current().serve(t, iggyFlags(server)...).address()).batchRefusal())
 	}
-	t.Run("fake", func(t *testing.T) { test(t, iggytest.StandIn(t, iggytest.At(iggytest.V08))) })
+	t.Run("stand-in", func(t *testing.T) { test(t, iggytest.StandIn(t, iggytest.At(iggytest.V08))) })
 	t.Run("real", func(t *testing.T) { test(t, iggytest.Real(t, iggytest.At(iggytest.V08))) })
 }
 
@@ -136,6 +136,6 @@ func TestOwnConfigsAreTheDeclaredOnes(t *testing.T) {
 		require.Equal(t, []string{policy, topicconfig.Format}, after(c.admin.AlterTopicConfigsState(t.Context(), all[:2], "t")))
 		require.Equal(t, []string{policy}, after(c.admin.AlterTopicConfigsState(t.Context(), all[:1], "t")))
 	}
-	t.Run("fake", func(t *testing.T) { test(t, iggytest.StandIn(t, iggytest.At(iggytest.V09))) })
-	t.Run("real", func(t *testing.T) { test(t, iggytest.Real(t, iggytest.At(iggytest.V09))) })
+	t.Run("stand-in", func(t *testing.T) { test(t, iggytest.StandIn(t, iggytest.At(iggytest.V010))) })
+	t.Run("real", func(t *testing.T) { test(t, iggytest.Real(t, iggytest.At(iggytest.V010))) })
 }

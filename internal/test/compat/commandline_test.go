@@ -11,8 +11,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/iggykafka/gateway/internal/test/porttest"
 	"go.yaml.in/yaml/v3"
+
+	"github.com/iggykafka/gateway/internal/test/porttest"
 )
 
 // The files of a recording's surface directory that describe the command line.

@@ -10,7 +10,7 @@
 //
 // To record the working tree, or with -gateway and -source another release:
 //
-//	IGGY_SERVER=/path/to/iggy-server go test ./internal/test/compat -run TestRecord -record NAME
+//	IGGY_SERVER_0_10=/path/to/iggy-server go test ./internal/test/compat -run TestRecord -record NAME
 //
 // docs/upgrading.md states the promises, and internal/storage/format lists the formats.
 package compat

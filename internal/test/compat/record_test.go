@@ -18,6 +18,9 @@ var (
 	recordBinary = flag.String("gateway", "", "the gateway `binary` to record (default: the working tree)")
 )
 
+// recorder lets a program write a fixture into an empty directory.
+type recorder func(t *testing.T, p program, fixture string)
+
 // TestRecord writes a recording. It skips the parts that exist, so that it never
 // changes what a release wrote.
 func TestRecord(t *testing.T) {
@@ -28,7 +31,7 @@ func TestRecord(t *testing.T) {
 	if *recordBinary != "" {
 		p = program{path: *recordBinary}
 	}
-	for name, record := range map[string]func(*testing.T, program, string){
+	parts := map[string]recorder{
 		"backup":             recordBackup,
 		"embedded-clean":     recordClean,
 		"embedded-compacted": recordCompacted,
@@ -42,17 +45,6 @@ func TestRecord(t *testing.T) {
 		"flooded-split":      recordSplit,
 		"follower":           recordFollower,
 		"follower-promoted":  recordPromotedFollower,
-		"holes-0.9":          recordHoles,
-		"iggy-0.8":           recordIggy,
-		"iggy-0.8-standby":   recordIggyStandby,
-		"iggy-0.9":           recordIggy,
-		"iggy-0.9-standby":   recordIggyStandby,
-		"iggy-0.9-batch":     recordIggyBatch,
-		"iggy-0.9-rewrite":   recordIggyRewrite,
-		"iggy-0.8-deferred":  recordDeferredMarkers,
-		"iggy-0.9-deferred":  recordDeferredMarkers,
-		"iggy-0.8-scale-out": recordIggyScaleOut,
-		"iggy-0.9-scale-out": recordIggyScaleOut,
 		"lost-start":         recordLostStart,
 		"migration":          recordMigration,
 		"migration-problem":  recordMigrationProblem,
@@ -61,10 +53,22 @@ func TestRecord(t *testing.T) {
 		"registry":           recordRegistry,
 		"registry-spellings": recordSpellings,
 		"replica-embedded":   recordEmbeddedReplica,
-		"replica-0.9":        recordIggyReplica,
 		"restored":           recordRestored,
 		"surface":            recordSurface,
-	} {
+	}
+	for _, server := range []string{"0.8", "0.9.0", "0.10.0"} {
+		parts["iggy-"+server] = recordIggy
+		parts["iggy-"+server+"-deferred"] = recordDeferredMarkers
+		parts["iggy-"+server+"-scale-out"] = recordIggyScaleOut
+		parts["iggy-"+server+"-standby"] = recordIggyStandby
+		if server != "0.8" {
+			parts["holes-"+server] = recordHoles
+			parts["iggy-"+server+"-batch"] = recordIggyBatch
+			parts["iggy-"+server+"-rewrite"] = recordIggyRewrite
+			parts["replica-"+server] = recordIggyReplica
+		}
+	}
+	for name, record := range parts {
 		t.Run(name, func(t *testing.T) {
 			dir := filepath.Join("testdata", *recordName, name)
 			if _, err := os.Stat(dir); err == nil {

@@ -27,6 +27,9 @@ func TestAllNameTheSameRelease(t *testing.T) {
 	require.Contains(t, readFile(t, "../../../docs/upgrading.md"), "will become "+release.Next+".")
 }
 
+// prerelease matches Iggy's prerelease in the name of a part. Later recordings have that part on Iggy 0.9.0.
+var prerelease = regexp.MustCompile(`-0\.9(-|$)`)
+
 // TestRecord passes although it skips the parts whose Iggy server is missing.
 func TestLatestRecordingIsWhole(t *testing.T) {
 	t.Parallel()
@@ -35,7 +38,7 @@ func TestLatestRecordingIsWhole(t *testing.T) {
 		parts, err := os.ReadDir(filepath.Join("testdata", commit))
 		require.NoError(t, err, "the release is not recorded")
 		for _, part := range parts {
-			_, err := os.Stat(filepath.Join("testdata", releasetest.Latest, part.Name()))
+			_, err := os.Stat(filepath.Join("testdata", releasetest.Latest, prerelease.ReplaceAllString(part.Name(), "-0.9.0$1")))
 			require.NoError(t, err, "release %s has this part", commit)
 		}
 	}

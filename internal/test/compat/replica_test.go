@@ -107,8 +107,9 @@ func TestReplicaCanBeFinished(t *testing.T) {
 		require.Equal(t, readFile(t, fixture, expectedFile), finishReplica(t, current(), fixture, storage))
 	}
 	eachRecording(t, "replica-embedded", func(t *testing.T, fixture string) { test(t, fixture, embeddedFlags(openEmbedded(t, fixture))) })
-	// Only the fake of server 0.8 loads a dump, and a run refuses that server as its target.
-	eachRecording(t, "replica-0.*", func(t *testing.T, fixture string) { test(t, fixture, iggyFlags(openReal(t, fixture))) })
+	eachRecording(t, "replica-0.*", func(t *testing.T, fixture string) {
+		onBothServers(t, fixture, func(t *testing.T, server iggytest.Server) { test(t, fixture, iggyFlags(server)) })
+	})
 }
 
 func TestReplicaCanBePromoted(t *testing.T) {

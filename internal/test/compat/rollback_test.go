@@ -3,7 +3,8 @@
 package compat_test
 
 import (
-	"strings"
+	"os"
+	"path/filepath"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -19,41 +20,29 @@ func TestRollbackToLatestRelease(t *testing.T) {
 	old := program{path: releasetest.Build(t, releasetest.Latest)}
 	t.Run("backup", func(t *testing.T) { rollBackAfterBackup(t, old) })
 	for name, test := range map[string]struct {
-		record  func(t *testing.T, p program, fixture string)
+		record  recorder
 		observe func(t *testing.T, p program, fixture string) string
 	}{
-		"embedded-clean":    {recordClean, observeEmbedded},
-		"embedded-features": {recordFeatures, listingBookmark(observeEmbedded)},
-		"embedded-replay":   {recordReplay, observeEmbedded},
-		"iggy-record":       {recordOnFake("record"), listingBookmark(observeFake)},
-		"iggy-batch":        {recordOnFake("batch"), listingBookmark(observeFake)},
-		"follower":          {recordFollower, continueFollowing},
-		"lost-start":        {recordLostStart, observeLostStart},
-		"migration":         {recordMigration, finishMigration},
-		"registry":          {recordRegistry, observeRegistry},
-		"spellings":         {recordSpellings, observeSpellings},
-		"size-limit":        {recordLimited, observeFlooded},
-		"split-segments":    {recordSplit, observeFlooded},
+		"embedded-clean":     {recordClean, observeEmbedded},
+		"embedded-features":  {recordFeatures, observeEmbedded},
+		"embedded-replay":    {recordReplay, observeEmbedded},
+		"iggy-0.10.0-record": {recordOnFake("record"), observeFake},
+		"iggy-0.10.0-batch":  {recordOnFake("batch"), observeFake},
+		"follower":           {recordFollower, continueFollowing},
+		"lost-start":         {recordLostStart, observeLostStart},
+		"migration":          {recordMigration, finishMigration},
+		"registry":           {recordRegistry, observeRegistry},
+		"spellings":          {recordSpellings, observeSpellings},
+		"size-limit":         {recordLimited, observeFlooded},
+		"split-segments":     {recordSplit, observeFlooded},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			fixture := t.TempDir()
+			fixture := filepath.Join(t.TempDir(), name)
+			require.NoError(t, os.Mkdir(fixture, 0o750))
 			test.record(t, current(), fixture)
 			require.Equal(t, readFile(t, fixture, expectedFile), test.observe(t, old, fixture))
 		})
-	}
-}
-
-// listingBookmark requires the one difference of the latest release, and returns the rest of what it finds: it takes the
-// commit that says which dead letters are open for that of an ordinary group.
-func listingBookmark(observe func(*testing.T, program, string) string) func(*testing.T, program, string) string {
-	const bookmark = `group __dlq.jobs:workers state=Empty type="" protocol=""
-  committed dlq.auto.jobs.letters/0 offset=0 epoch=-1 metadata=""
-`
-	return func(t *testing.T, p program, fixture string) string {
-		before, after, found := strings.Cut(observe(t, p, fixture), bookmark)
-		require.True(t, found, "the release has lost the bookmark")
-		return before + after
 	}
 }
 
@@ -72,10 +61,10 @@ func rollBackAfterBackup(t *testing.T, old program) {
 	require.Equal(t, observed, restored)
 }
 
-// recordOnFake is recordFeatures on the fake of Iggy 0.9, with a value of iggy.format.
-func recordOnFake(format string) func(*testing.T, program, string) {
+// recordOnFake is recordFeatures on a fake Iggy server, with a value of iggy.format.
+func recordOnFake(format string) recorder {
 	return func(t *testing.T, p program, fixture string) {
-		server := iggytest.StandIn(t, iggytest.At(iggytest.V09))
+		server := iggytest.StandIn(t, recordedOn(fixture))
 		populateFeatures(t, p, fixture, append(iggyFlags(server), "--iggy.format="+format))
 		writeDump(t, fixture, server)
 		recordExpected(t, p, fixture, iggyFlags(openFake(t, fixture)))
