@@ -144,3 +144,16 @@ func code(err error, unavailable, unknown, storage *kerr.Error) int16 {
 	}
 	return kerr.UnknownServerError.Code
 }
+
+// Reason returns what a client may be told about a backend's error, or "". An error offers such a text with the method
+// ClientMessage() string. Its own text may reveal addresses or paths, and is only for the log.
+func Reason(err error) string {
+	type explained interface {
+		error
+		ClientMessage() string
+	}
+	if why, ok := errors.AsType[explained](err); ok {
+		return why.ClientMessage()
+	}
+	return ""
+}

@@ -14,6 +14,7 @@ import (
 
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/cluster"
+	"github.com/iggykafka/gateway/core/errcode"
 	"github.com/iggykafka/gateway/core/settings"
 	"github.com/iggykafka/gateway/core/topicconfig"
 	"github.com/iggykafka/gateway/core/topicname"
@@ -235,14 +236,9 @@ func failed(name string, err error) Fault {
 		return Refuse(kerr.TopicAlreadyExists, "Topic '%s' already exists.", name)
 	}
 	fault := Failed(err)
-	if why, ok := errors.AsType[explained](err); ok {
-		fault.Message = new("Topic '" + name + "' is not ready: " + why.ClientMessage() + ".")
+	if why := errcode.Reason(err); why != "" && fault.Message == nil {
+		fault.Message = new("Topic '" + name + "' is not ready: " + why + ".")
 	}
 	return fault
 }
 
-// explained is an error of a backend that has a reason which any client may see.
-type explained interface {
-	error
-	ClientMessage() string
-}

@@ -118,6 +118,8 @@ func (p *Passwords) check(ctx context.Context, began time.Time, user, password s
 // It delays a rejection until minRejectionTime has passed since began.
 func (p *Passwords) verifyError(ctx context.Context, began time.Time, err error) error {
 	switch {
+	case errors.Is(err, iggy.ErrMappedUser):
+		err = fmt.Errorf("%w: %w", plain.ErrWrong, iggy.ErrMappedUser)
 	case errors.Is(err, iggy.ErrWrongPassword):
 		// The audit log should show that Iggy checked the password, because a password
 		// that was set for SCRAM does not work here.

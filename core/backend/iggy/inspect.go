@@ -111,6 +111,18 @@ func InspectDeployment(ctx context.Context, cfg Config, users bool, shared *Shar
 	return advice, nil
 }
 
+// InspectUser warns if the gateway is Iggy's root user, which matters only in production. Errors are those of Inspect.
+func InspectUser(ctx context.Context, cfg Config, log *zap.Logger) ([]Advice, error) {
+	server, err := connectOnce(ctx, cfg, log)
+	if err != nil {
+		return nil, err
+	}
+	defer server.Close()
+	var advice []Advice
+	newInspector(cfg, catalog.Names{}, server, func(f inspect.Finding) { advice = append(advice, Advice(f)) }).CheckOwnUser(ctx)
+	return advice, nil
+}
+
 // connectOnce returns a started driver with few connections. Unlike a starting gateway, it
 // does not wait for an unreachable server.
 func connectOnce(ctx context.Context, cfg Config, log *zap.Logger) (driver.Driver, error) {

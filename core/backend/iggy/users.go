@@ -2,6 +2,7 @@ package iggy
 
 import (
 	"context"
+	"slices"
 
 	iggcon "github.com/apache/iggy/foreign/go/contracts"
 	ierror "github.com/apache/iggy/foreign/go/errors"
@@ -15,6 +16,9 @@ var (
 	ErrNoUser = driver.ErrNoUser
 	// ErrWrongPassword means that the password is wrong, or that the user does not exist.
 	ErrWrongPassword = driver.ErrWrongPassword
+	// ErrMappedUser means that the server's external_auth has accepted the password for another user. An error that
+	// matches it also matches ErrWrongPassword.
+	ErrMappedUser = driver.ErrMappedUser
 	// ErrInactive means that the user is deactivated. The server reports this even for a wrong password.
 	ErrInactive = driver.ErrInactive
 )
@@ -50,10 +54,21 @@ func (s *Store) User(ctx context.Context, name string) (iggcon.UserInfoDetails, 
 // UserNames returns the names of all users of the Iggy server. Like [Store.User], it needs the permission
 // read_users.
 func (s *Store) UserNames(ctx context.Context) ([]string, error) {
+	users, err := s.listUsers(ctx)
+	return driver.UserNames(users), err
+}
+
+// ActiveUserNames is like [Store.UserNames], but leaves out the deactivated users.
+func (s *Store) ActiveUserNames(ctx context.Context) ([]string, error) {
+	users, err := s.listUsers(ctx)
+	return driver.UserNames(slices.DeleteFunc(users, func(u iggcon.UserInfo) bool { return u.Status != iggcon.Active })), err
+}
+
+func (s *Store) listUsers(ctx context.Context) ([]iggcon.UserInfo, error) {
 	if err := s.serving(); err != nil {
 		return nil, err
 	}
-	return s.server.UserNames(ctx)
+	return s.server.ListUsers(ctx)
 }
 
 // CheckPassword verifies a user's password with the Iggy server. It returns ErrWrongPassword for a

@@ -155,16 +155,12 @@ func (c *Catalog) create(ctx context.Context, at driver.Topic, settings driver.T
 	return nil
 }
 
-// changeError translates the server's error for a topic change. It logs the errors that
-// Kafka has no code for.
+// changeError translates the server's error for a topic change. It logs the errors that only an operator can fix.
 func (c *Catalog) changeError(topic string, err error) error {
+	kind, explained := driver.Refusal(err)
 	switch code := driver.Code(err); {
 	case code == ierror.TopicNameAlreadyExistsCode:
 		return backend.ErrTopicExists
-	case code == driver.CodeTooManyTopics:
-		return fmt.Errorf("%w: the Iggy stream is full; delete topics, or map this one to another stream with iggy.topic_map: %w", backend.ErrTooManyTopics, err)
-	case code == ierror.InvalidTopicSizeCode:
-		return &backend.ConfigError{Name: retentionBytes, Reason: "multiplied by the number of partitions, it is below the Iggy server's segment size; raise it, or lower the server's system.segment.size"}
 	case code == ierror.UnauthorizedCode:
 		c.deps.Log.Error("Iggy denied a topic change; give the gateway's user the permission manage_topics for the stream",
 			zap.String("topic", topic), zap.Error(err))
@@ -172,10 +168,13 @@ func (c *Catalog) changeError(topic string, err error) error {
 		return backend.ErrUnknownTopic
 	case c.deps.Guard.ChangeFailed(c.deps.Server, topic, err):
 		return fmt.Errorf("%w: %w", backend.ErrOutcomeUnknown, diskguard.ErrUnsaved)
-	case code != 0:
+	case code != 0 && (kind == nil || errors.Is(kind, backend.ErrStorage)):
 		c.deps.Log.Error("Iggy failed to change a topic; see the Iggy server's log", zap.String("topic", topic), zap.Error(err))
 	}
-	return err
+	if kind == nil || errors.Is(err, backend.ErrOutcomeUnknown) {
+		return err
+	}
+	return fmt.Errorf("%w: %w", kind, explained)
 }
 
 // DeleteTopic implements backend.Topics. It deletes the topic in Iggy first. If the gateway then crashes, the next

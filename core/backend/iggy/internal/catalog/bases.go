@@ -57,7 +57,12 @@ func (c *Catalog) hasBaseStream(s *survey, l Listing, format string) (bool, erro
 // failure, and the next review tries again.
 func (c *Catalog) createBaseStreams(ctx context.Context) {
 	existing := sync.OnceValues(func() ([]string, error) { return c.deps.Server.StreamNames(ctx) })
-	granted := sync.OnceValues(func() (map[uint32]string, error) { return GrantedStreams(ctx, c.deps.Server) })
+	granted := sync.OnceValues(func() (map[uint32]string, error) {
+		if !c.caps.InheritedPermissions {
+			return nil, nil
+		}
+		return GrantedStreams(ctx, c.deps.Server)
+	})
 	for _, t := range c.cache.all() {
 		if !t.Info.Config.Rewrite {
 			continue
@@ -75,11 +80,11 @@ func (c *Catalog) createBaseStreams(ctx context.Context) {
 }
 
 // createPrivateStream creates a stream on which no user has been granted permissions. It is encrypted if the stream
-// named like is. granted is GrantedStreams.
+// named like is. granted returns the stream numbers whose permissions a new stream could inherit.
 //
-// Iggy stores permissions by stream number, keeps them when the stream is deleted, and gives the number to the next new
-// stream. If the new stream gets such a number, it is deleted again. An empty placeholder stream then takes the number,
-// and the next attempt gets another.
+// Before 0.10, Iggy keeps the permissions on a deleted stream, and gives its number to the next new stream. If the new
+// stream gets such a number, it is deleted again. An empty placeholder stream then takes the number, and the next
+// attempt gets another.
 func (c *Catalog) createPrivateStream(ctx context.Context, name, like string, granted func() (map[uint32]string, error)) error {
 	users, err := granted()
 	if err != nil && driver.Code(err) != ierror.UnauthorizedCode { // go on without the check; doctor asks for read_users
@@ -119,12 +124,12 @@ func (c *Catalog) encryptLike(ctx context.Context, name, like string) error {
 // GrantedStreams returns the stream numbers on which any user has permissions, each with the name of one such user. It
 // needs the permission read_users.
 func GrantedStreams(ctx context.Context, server driver.Users) (map[uint32]string, error) {
-	names, err := server.UserNames(ctx)
+	users, err := server.ListUsers(ctx)
 	if err != nil {
 		return nil, err
 	}
 	granted := map[uint32]string{}
-	for _, name := range names {
+	for _, name := range driver.UserNames(users) {
 		user, err := server.User(ctx, name)
 		if err != nil && !errors.Is(err, driver.ErrNoUser) {
 			return nil, err

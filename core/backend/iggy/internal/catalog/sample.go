@@ -37,7 +37,10 @@ func SamplePartition(ctx context.Context, server driver.Messages, at driver.Topi
 	var failure error
 	for _, from := range []iggcon.PollingStrategy{iggcon.OffsetPollingStrategy(0), iggcon.LastPollingStrategy()} {
 		polled, err := server.Poll(ctx, at, p.Id, from, count)
-		if errors.Is(err, driver.ErrReplyTooLarge) {
+		n := len(polled.Messages)
+		lacksLast := from.Kind == iggcon.POLLING_LAST && n > 0 && polled.Messages[n-1].Header.Offset < polled.Current
+		if errors.Is(err, driver.ErrReplyTooLarge) || lacksLast {
+			polled.Release()
 			polled, err = server.Poll(ctx, at, p.Id, from, 1)
 		}
 		for i := range polled.Messages {

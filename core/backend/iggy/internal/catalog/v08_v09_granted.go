@@ -19,12 +19,16 @@ const extraPlaceholders = 32
 // otherStreams is how many streams others may create before the gateway has created its own.
 const otherStreams = 4
 
-// OccupyGrantedIDs prepares for the creation of the named streams, and does nothing if they exist.
+// OccupyGrantedIDs prepares for the creation of the named streams, and does nothing if they exist, or if the server
+// has no driver.Capabilities.InheritedPermissions.
 //
-// Iggy keeps the permissions on a deleted stream, and gives its ID to a later one. So empty placeholder streams take the
-// free IDs on which a user has permissions. Nothing is deleted, and all gateways use the same names, so several can do
-// this at once.
+// Before 0.10, Iggy keeps the permissions on a deleted stream, and gives its ID to a later one. So empty placeholder
+// streams take the free IDs on which a user has permissions. Nothing is deleted, and all gateways use the same names, so
+// several can do this at once.
 func OccupyGrantedIDs(ctx context.Context, server driver.Driver, log *zap.Logger, streams ...string) error {
+	if !server.Capabilities().InheritedPermissions {
+		return nil
+	}
 	for _, name := range streams {
 		_, err := server.Stream(ctx, name)
 		if driver.IsMissing(err) {

@@ -23,11 +23,11 @@ type grantingServer struct {
 }
 
 func (*grantingServer) Capabilities() driver.Capabilities {
-	return driver.Capabilities{LowestStreamID: true}
+	return driver.Capabilities{InheritedPermissions: true, LowestStreamID: true}
 }
 
-func (s *grantingServer) UserNames(context.Context) ([]string, error) {
-	return []string{"trial"}, s.usersErr
+func (s *grantingServer) ListUsers(context.Context) ([]iggcon.UserInfo, error) {
+	return []iggcon.UserInfo{{Username: "trial"}}, s.usersErr
 }
 
 func (*grantingServer) User(context.Context, string) (iggcon.UserInfoDetails, error) {

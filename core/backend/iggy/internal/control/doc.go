@@ -84,7 +84,7 @@
 // has confirmed its lease with a write.
 //
 // If the connections between the gateways break, the gateways keep their leases for 7 s if Iggy can show that they
-// still run. That takes a single server before 0.10, and the permission read_servers. Otherwise they survive a break of
+// still run. That takes a single server, and the permission read_servers. Otherwise they survive a break of
 // 1 s. A topic can be deleted, and a share group's offsets described or changed, only while the partitions' leaders
 // respond.
 package control

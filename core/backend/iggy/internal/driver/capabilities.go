@@ -16,7 +16,7 @@ type Capabilities struct {
 	Protocol Protocol
 	// Layout encodes the runs of a send.
 	Layout Layout
-	// TestedVersions are the server versions that the driver was written for.
+	// TestedVersions are the server versions against which the driver has been run.
 	TestedVersions []string
 	// MaxTopics is the number of topics that a stream can safely hold, or 0 if the
 	// server enforces its own limit (code 2021).
@@ -24,6 +24,8 @@ type Capabilities struct {
 	// PollBytes is the least response size at which a poll is efficient for the server, or 0 if any size is.
 	PollBytes int64
 
+	// LimitedPolls is true if a response to a poll has at most MaxPollBytes, unless it is one larger message.
+	LimitedPolls bool
 	// TopicDurability is true if TopicSettings.Durability takes effect.
 	TopicDurability bool
 	// TopicReplicas is true if TopicSettings.Replicas takes effect.
@@ -48,6 +50,9 @@ type Capabilities struct {
 	StagedCreation bool
 	// BackgroundPartitions is true if the server builds and removes partitions after it has responded.
 	BackgroundPartitions bool
+	// InheritedPermissions is true if the server keeps the permissions on a deleted stream, so that a later stream with
+	// its ID gets them.
+	InheritedPermissions bool
 	// LowestStreamID is true if a new stream gets the lowest free ID. Otherwise it may get any free ID.
 	LowestStreamID bool
 
@@ -68,7 +73,8 @@ type Capabilities struct {
 	ExternalGroups ExternalGroups
 }
 
-// Unordered reports whether a poll can fail to show the outcome of an earlier send.
+// Unordered reports whether a poll can fail to show the outcome of an earlier, unanswered send. Whether it can lack an
+// acknowledged one depends on StaleReads alone.
 func (c Capabilities) Unordered() bool { return c.StaleReads || c.LateWrites }
 
 // Cluster describes a server that has several nodes.
@@ -77,7 +83,7 @@ type Cluster interface {
 	Status() backend.StorageNodes
 }
 
-// Barrier is for a server whose polls can lack acknowledged sends.
+// Barrier is for a server that is Unordered.
 type Barrier interface {
 	// Sync returns nil once every later successful poll of a partition shows all sends
 	// that any client had acknowledged before the call. A poll that is still short then

@@ -54,6 +54,8 @@ var (
 	ErrNoUser        = errors.New("no such user of the Iggy server")
 	ErrWrongPassword = errors.New("the Iggy server has no user of this name and password")
 	ErrInactive      = errors.New("the user is inactive in the Iggy server")
+	// ErrMappedUser comes with ErrWrongPassword.
+	ErrMappedUser = errors.New("the Iggy server's external_auth maps this name to another user, which the gateway does not support; log in as a user that Iggy itself has")
 )
 
 // Unanswered is the error of a write whose outcome is unknown. It matches
@@ -137,7 +139,7 @@ type UnsupportedError struct {
 
 func (e *UnsupportedError) Error() string {
 	return fmt.Sprintf("iggy.address: the Iggy server at %s is not supported: found %s; supported are Iggy 0.8, Iggy 0.9 (protocol 0.11) and Iggy 0.10 (protocol 0.12.2); "+
-		"give the image apache/iggy the tag 0.8.0, 0.9.0 or 0.10.0, and not edge or latest", e.Address, e.Found)
+		"give the image apache/iggy the tag 0.10.0, and not edge or latest", e.Address, e.Found)
 }
 
 // ConfigError is a failure to connect that only a change of the configuration fixes.
@@ -149,9 +151,6 @@ type ConfigError struct {
 
 func (e *ConfigError) Error() string { return e.Key + ": " + e.Cause.Error() }
 func (e *ConfigError) Unwrap() error { return e.Cause }
-
-// CodeTooManyTopics is the code of a server that enforces its own limit on topics.
-const CodeTooManyTopics ierror.Code = 2021
 
 // Code returns the server's error code, or 0 if the error is not from the server. A
 // server's error implements ierror.IggyError. The code behind ErrSessionDropped does not count:

@@ -18,8 +18,14 @@ type Messages interface {
 	// returns no messages. With Capabilities.SparseOffsets, any other poll does so only if the
 	// log is empty. ErrReplyTooLarge, ErrBadReply and errors for which Unreadable
 	// is true are possible in addition to the usual ones.
+	//
+	// A response may end before count messages although more follow: at MaxPollBytes, or before a failed read. Only
+	// Polled.Current shows where the log ends.
 	Poll(ctx context.Context, t Topic, partition uint32, from iggcon.PollingStrategy, count uint32) (Polled, error)
 }
+
+// MaxPollBytes limits the response to a poll, with Capabilities.LimitedPolls.
+const MaxPollBytes = 8 << 20
 
 // Receipt is the server's acknowledgement of a send.
 type Receipt struct {

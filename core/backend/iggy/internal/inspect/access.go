@@ -17,11 +17,21 @@ import (
 // rootID is the ID of Iggy's root user, whose permissions cannot be changed.
 const rootID = 0
 
+// CheckOwnUser warns if the gateway is Iggy's root user.
+func (i Inspector) CheckOwnUser(ctx context.Context) {
+	switch id, err := i.Server.OwnUserID(ctx); {
+	case driver.Code(err) == ierror.UnauthorizedCode: // root has every permission
+	case err != nil:
+		i.note("the gateway cannot tell whether it is Iggy's root user; check again", zap.Error(err))
+	case id == rootID:
+		i.warn("the gateway is Iggy's root user, so its credentials can change every stream and user; give it a user and a token of its own, as in docs/tasks/run-on-iggy.md#create-a-token")
+	}
+}
+
 const accessUnknown = "the gateway cannot tell which other Iggy users can read or write the internal stream"
 
 // CheckInternalAccess names every other user who can read or write the internal stream, or says that
-// it cannot tell. Iggy keeps the permissions on a deleted stream and reuses its ID, so a user can have
-// access that nobody has granted.
+// it cannot tell. With driver.Capabilities.InheritedPermissions, a user can have access that nobody has granted.
 func (i Inspector) CheckInternalAccess(ctx context.Context) {
 	err := i.checkInternalAccess(ctx)
 	switch {
@@ -55,7 +65,7 @@ func (i Inspector) checkInternalAccess(ctx context.Context) error {
 		granted := globalAccess(user.Permissions.Global)
 		if exists {
 			granted |= streamAccess(user.Permissions.Streams[int(stream.Id)])
-		} else if len(user.Permissions.Streams) > 0 {
+		} else if len(user.Permissions.Streams) > 0 && i.Server.Capabilities().InheritedPermissions {
 			mayInherit = true
 		}
 		if granted != 0 { // also for an inactive user, who may still be connected
@@ -79,10 +89,11 @@ func (i Inspector) checkInternalAccess(ctx context.Context) error {
 
 // otherUsers returns all users but the gateway's own.
 func (i Inspector) otherUsers(ctx context.Context) ([]iggcon.UserInfoDetails, error) {
-	names, err := i.Server.UserNames(ctx)
+	listed, err := i.Server.ListUsers(ctx)
 	if err != nil {
 		return nil, err
 	}
+	names := driver.UserNames(listed)
 	var users []iggcon.UserInfoDetails
 	for _, name := range names {
 		user, err := i.Server.User(ctx, name)
@@ -94,7 +105,7 @@ func (i Inspector) otherUsers(ctx context.Context) ([]iggcon.UserInfoDetails, er
 		}
 		users = append(users, user)
 	}
-	if !i.UsesToken {
+	if !i.UsesToken && slices.Contains(names, i.Client.Username) { // otherwise external_auth has mapped that name
 		return slices.DeleteFunc(users, func(u iggcon.UserInfoDetails) bool { return u.Username == i.Client.Username }), nil
 	}
 	own, err := i.Server.OwnUserID(ctx)

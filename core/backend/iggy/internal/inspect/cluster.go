@@ -50,9 +50,5 @@ func (i Inspector) CheckCluster() {
 	if len(i.Client.Addresses()) == 1 {
 		i.note("iggy.address names one node, so the gateway cannot start while that node is down; list all nodes, separated by commas")
 	}
-	if len(i.Server.Capabilities().TestedVersions) == 0 {
-		i.warn("support for clusters of this Iggy version is experimental, and has run only against a fake; read docs/reference/deployment.md")
-		return
-	}
-	i.warn("support for Iggy clusters is experimental, and the prerelease server loses records when all nodes restart together; read docs/reference/deployment.md")
+	i.warn("support for Iggy clusters is experimental; read docs/reference/deployment.md")
 }

@@ -59,11 +59,6 @@ func (i Inspector) note(text string, fields ...zap.Field) {
 // CheckServer checks the server's version, and the permission to read it. It reports no other error of that request.
 func (i Inspector) CheckServer(ctx context.Context) {
 	tested := i.Server.Capabilities().TestedVersions
-	if len(tested) == 0 {
-		i.warn("support for Iggy " + string(i.Server.Capabilities().Protocol) + " is implemented from the protocol, not yet run against a server; " +
-			"only 0.8.0 and the prerelease 0.9.0-edge.5 have been run, so check yours with doctor --self-test")
-		return
-	}
 	stats, err := i.Server.Stats(ctx)
 	switch {
 	case driver.Code(err) == ierror.UnauthorizedCode:
@@ -94,7 +89,7 @@ func (i Inspector) CheckOpenFiles(ctx context.Context) {
 
 // CheckUsers checks the permission to read users and their permissions.
 func (i Inspector) CheckUsers(ctx context.Context) {
-	switch _, err := i.Server.UserNames(ctx); {
+	switch _, err := i.Server.ListUsers(ctx); {
 	case driver.Code(err) == ierror.UnauthorizedCode:
 		i.Report(Finding{Fatal: true, Serious: true, Fields: []zap.Field{zap.String("user", i.Client.Username)},
 			Text: "the user may not read users, so that the gateway does not start with authorization.authorizer: iggy; give it the permission read_users"})

@@ -95,15 +95,14 @@ func (a *appender) append(ctx context.Context, l *topicLog, entries ...*entry) e
 				return err
 			}
 		}
-		// Where polls can lag (l.stale), only the offset in a response shows how far the log has to be read; see
-		// stale.go.
+		// In an unordered log, only the offset in a response shows how far the log has to be read; see stale.go.
 		unanswered := driver.AsUnanswered(err)
-		if l.stale && err == nil && receipt.HasOffset {
+		if l.unordered && err == nil && receipt.HasOffset {
 			if err := l.checkReceipt(receipt, sent); err != nil {
 				return err
 			}
-		} else if l.stale && (err == nil || unanswered != nil) {
-			// On a cluster, polls cannot show that a record is absent. Resend until a response has an offset.
+		} else if l.unordered && (err == nil || unanswered != nil) {
+			// Polls cannot show that a record is absent. Resend until a response has an offset.
 			inDoubt = true
 			if err := pause(ctx, attempt); err != nil {
 				return unknown(err)

@@ -138,7 +138,7 @@
 //   - The message is unreadable after a torn write. Write it again.
 //   - The segment's first message is torn, so later messages cannot be polled by their offsets. Poll from the
 //     start of the segment or earlier, which returns them. Then replace the log with a new generation.
-//   - Iggy 0.9 returns nothing for an offset below the end. Wait. Only a later message proves an offset gap.
+//   - Iggy 0.9 or 0.10 returns nothing for an offset below the end. Wait. Only a later message proves an offset gap.
 //     The offsets are skipped only if the topic has no message at all, as after a power failure.
 //   - The log ends with skipped offsets, or its topic is less durable than a new one. Begin a new generation
 //     before the first commit.
@@ -153,9 +153,9 @@
 //   - The log is shorter than before, or ends with a different message. The server lost unsaved messages. Write
 //     a new generation from memory immediately.
 //
-// On a cluster, a poll can lag and an unanswered send can be stored at any later time. The journal then resends
-// a record until a response gives its offset, and reads up to that offset. Only such an offset, or a poll after
-// a barrier, counts as proof that the log has shrunk.
+// On Iggy 0.10 and on a cluster, an unanswered send can be stored at any later time. The journal then resends a
+// record until a response gives its offset, and reads up to that offset. On a cluster, a poll can lag too, so only
+// such an offset, or a poll after a barrier, counts as proof that the log has shrunk.
 //
 // An amendment computes its changes once every earlier commit is either applied or known not to be in the log.
 // It is sent alone, so nothing can come in between, and it writes an ordinary record. An amendment of AmendFor

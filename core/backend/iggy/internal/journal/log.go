@@ -49,8 +49,10 @@ type topicLog struct {
 	follower *Follower // is told of successful polls; may be nil
 	server   driver.Storage
 	layout   driver.Layout
-	// sparse is true if the server can leave gaps between offsets, as Iggy 0.9 does.
+	// sparse is true if the server can leave gaps between offsets, as Iggy does from 0.9 on.
 	sparse bool
+	// unordered is true if no poll can show that an unanswered send will never be stored (stale.go).
+	unordered bool
 	// stale is true if polls can lag, as on a cluster. They are then checked against next and minEnd (stale.go).
 	stale  bool
 	minEnd uint64 // an offset that the log is known to have reached
@@ -86,8 +88,9 @@ type topicLog struct {
 }
 
 func newTopicLog(server driver.Storage, stream string, number uint64, log *zap.Logger) *topicLog {
+	caps := server.Capabilities()
 	return &topicLog{
-		server: server, layout: server.Capabilities().Layout, sparse: server.Capabilities().SparseOffsets, stale: server.Capabilities().Unordered(),
+		server: server, layout: caps.Layout, sparse: caps.SparseOffsets, unordered: caps.Unordered(), stale: caps.StaleReads,
 		at: driver.Topic{Stream: stream, Name: topicName(number)}, log: log, state: newState(), limit: firstPoll,
 	}
 }

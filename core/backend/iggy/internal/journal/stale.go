@@ -7,10 +7,11 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
 )
 
-// On a server with driver.Capabilities.StaleReads, a poll can lack acknowledged records, and
-// an unanswered send can be stored at any later time. Polls therefore never prove that a
-// record is absent. The journal resends a record until a receipt gives its offset, and replay
-// ignores the duplicates. Only a receipt, or a poll after a barrier, proves that the log has shrunk.
+// On Iggy 0.10 and on any cluster, an unanswered send can be stored at any later time, so polls never prove that a
+// record is absent. The journal resends a record until a receipt gives its offset, and replay ignores the duplicates.
+//
+// On a cluster (driver.Capabilities.StaleReads), a poll can also lack acknowledged records. There, only a receipt, or a
+// poll after a barrier, proves that the log has shrunk. A single server's polls are always current.
 
 // errStale means that a response shows less of the log than is known to exist.
 var errStale = fmt.Errorf("%w: the Iggy server has not caught up with the journal", backend.ErrUnavailable)

@@ -74,8 +74,8 @@ func newPartition(env *shared, id backend.Partition, stats *topicStats) *Partiti
 	p.deferred.writing, p.mirror.busy = part.NewMutex(), part.NewMutex()
 	p.deferred.unchecked.Store(1) // an earlier leader may have deferred markers
 	p.log = &stored.Log{
-		Partition: who, Server: env.Server, Barrier: remedy.barrier, StaleReads: caps.StaleReads, Clock: env.cfg.Clock,
-		Bounds: b, Hidden: b.Hidden, Sizes: b.Sizes, Loss: p.loss,
+		Partition: who, Server: env.Server, Barrier: remedy.barrier, StaleReads: caps.StaleReads, LimitedPolls: caps.LimitedPolls,
+		Clock: env.cfg.Clock, Bounds: b, Hidden: b.Hidden, Sizes: b.Sizes, Loss: p.loss,
 	}
 	damage := &stored.Damage{
 		Partition: who, Hidden: b.Hidden, IggyLog: p.log, Salvager: remedy.salvager, SparseOffsets: caps.SparseOffsets,

@@ -70,7 +70,7 @@ func TestRequestsAreThoseOfTheSDK(t *testing.T) {
 	_, _ = c.Stats(ctx)
 	_, _ = c.Clients(ctx)
 	_, _ = c.User(ctx, where.Name)
-	_, _ = c.UserNames(ctx)
+	_, _ = c.ListUsers(ctx)
 	_, _ = c.EnsureStream(ctx, where.Stream)
 	_, _ = c.Topics(ctx, where.Stream)
 	_ = c.CreateTopic(ctx, where, driver.TopicSettings{Partitions: 4, Retention: driver.Retention{Expiry: 5}})

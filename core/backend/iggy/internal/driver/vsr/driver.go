@@ -119,6 +119,8 @@ func (d *Driver) Capabilities() driver.Capabilities {
 	caps := driver.Capabilities{Layout: codec.Layout{}, PollBytes: pollBytes, TopicDurability: true, SparseOffsets: true, Cache: d}
 	if d.nodes.Replicated() {
 		caps.StaleReads, caps.LateWrites, caps.Barrier, caps.Cluster = true, true, d, d.nodes
+	} else {
+		caps.Peers = peers{d.nodes.Nodes()[0], d}
 	}
 	d.version.capabilities(&caps)
 	return caps

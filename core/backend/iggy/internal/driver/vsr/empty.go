@@ -64,7 +64,7 @@ func (d *Driver) confirmEmpty(ctx context.Context, p partition, from iggcon.Poll
 		return polled, nil
 	}
 	// The messages may have arrived after the poll. A second poll has to see them.
-	polled, err = d.poll(ctx, p, from, count)
+	polled, err = d.version.poll(ctx, p, from, count)
 	if err != nil || len(polled.Messages) > 0 || size.explains(from, count, polled.Current) {
 		return polled, err
 	}

@@ -33,16 +33,15 @@ type partition struct {
 var metadata partition
 
 var (
-	errNotAccepted = codec.StatusError(uint32(codec.NotAccepted))
-	errUnexpected  = errors.New("unexpected response of the Iggy server")
-	errNoQuorum    = errors.New("no connection to a quorum of the Iggy cluster")
+	errUnexpected = errors.New("unexpected response of the Iggy server")
+	errNoQuorum   = errors.New("no connection to a quorum of the Iggy cluster")
 )
 
 // refusedError means that a node did not accept a request, although another node or a later attempt may accept it. It
 // does not wrap the server's code, because callers take any code for a permanent rejection.
 type refusedError struct{}
 
-func (refusedError) Error() string { return errNotAccepted.Error() }
+func (refusedError) Error() string { return "request not accepted at the moment (Iggy error 58)" }
 
 // exchange sends a request to a suitable node, and returns the response's payload. target is the partition that the
 // request is about, or metadata. Errors are as package driver describes them.
@@ -128,23 +127,23 @@ func (d *Driver) interpret(target partition, r node.Request, response node.Respo
 			return nil, d.unanswered(target, d.unexpected(doubt))
 		}
 	}
-	switch code := driver.Code(err); {
+	code := driver.Code(err)
+	switch effect := driver.EffectOf(code); {
 	case err == nil:
 		return payload, nil
-		// The request had no effect, and another node or a later attempt may accept it.
-	case code == codec.NotAccepted, code == codec.NotPrimary, code == codec.LifecycleBusy, code == codec.TooManyWaits:
-		return nil, driver.Unavailable(refusedError{})
-		// The request has failed for now. The code is dropped, because callers would take it for a permanent rejection.
-	case (code == codec.NotCommitted || code == codec.ShardSilent) && reads, code == codec.HistoryChanged && (reads || r.Name == node.NameDeleteSegments):
-		return nil, driver.Unavailable(errors.New(err.Error()))
 	case code == 0: // the response is malformed
 		return nil, d.unanswered(target, d.unexpected(err.Error()))
+	case effect == driver.Postponed:
+		return nil, driver.Unavailable(refusedError{})
+	// The request has failed for now. The code is dropped, because callers would take it for a permanent rejection.
+	case effect == driver.Undecided && reads, code == ierror.PartitionHistoryChangedCode && r.Name == node.NameDeleteSegments:
+		return nil, driver.Unavailable(errors.New(err.Error()))
 	// In this case and the next two, the request may have had an effect.
-	case code == codec.ShardSilent:
+	case code == ierror.ShardCommunicationErrorCode:
 		return nil, d.unanswered(target, errors.New(err.Error()))
-	case code == codec.NotCommitted, !reads && (code == codec.AlreadyApplied || code == codec.TooOld):
+	case effect == driver.Undecided:
 		return nil, d.unanswered(target, err)
-	case r.Name == pool.NameSend && !rejectsSend(code):
+	case effect == driver.Unlisted && r.Name == pool.NameSend:
 		// Callers repeat the send without logging the error, so it is logged here.
 		d.storeFailures.Do(func() { d.log.Error("the Iggy server fails to store messages; its own log says why", zap.Error(err)) })
 		return nil, d.unanswered(target, err)
@@ -165,11 +164,11 @@ func doubtOf(r node.Request, response node.Response, result error) string {
 		if relied && !proven {
 			return "a write lacks the proof of its commit"
 		}
-		// Three errors leave open whether the write had an effect: the end of its session, HistoryChanged for anything
-		// but a deletion of segments, and an unknown code without the proof of a commit for a metadata write. Other
+		// Three errors leave open whether the write had an effect: the end of its session, a changed history for
+		// anything but a deletion of segments, and an unknown code without the proof of a commit for a metadata write. Other
 		// errors, and the results of metadata writes, need no check of the incarnation.
 		switch code := driver.Code(result); {
-		case code == ierror.UnauthenticatedCode, code == codec.HistoryChanged && r.Name != node.NameDeleteSegments,
+		case code == ierror.UnauthenticatedCode, code == ierror.PartitionHistoryChangedCode && r.Name != node.NameDeleteSegments,
 			code != 0 && !codec.Known(code) && !proven && r.ChangesMetadata():
 			return "the error of a write does not show that it had no effect: " + result.Error()
 		case result != nil, r.ChangesMetadata():
@@ -226,20 +225,6 @@ func unwrap(r node.Request, response node.Response) ([]byte, error) {
 		return response.Body, codec.StatusError(response.Status)
 	}
 	return response.Result()
-}
-
-// rejectsSend reports whether a code proves that a send stored nothing. Any other code,
-// such as one about a disk, leaves the outcome open.
-func rejectsSend(code ierror.Code) bool {
-	switch code {
-	case ierror.InvalidCommandCode, ierror.InvalidFormatCode, ierror.FeatureUnavailableCode, ierror.InvalidIdentifierCode,
-		ierror.UnauthorizedCode, ierror.ResourceNotFoundCode, ierror.StreamIdNotFoundCode, ierror.TopicIdNotFoundCode,
-		ierror.PartitionNotFoundCode, ierror.TopicFullCode, ierror.InvalidMessagesCountCode, ierror.TooBigUserHeadersCode,
-		ierror.TooBigMessagePayloadCode, ierror.TooManyMessagesCode, ierror.EmptyMessagePayloadCode,
-		ierror.InvalidMessageChecksumCode, codec.OtherIncarnation:
-		return true
-	}
-	return false
 }
 
 // query reads metadata and decodes it.

@@ -94,10 +94,8 @@ func (d *Driver) Poll(ctx context.Context, t driver.Topic, id uint32, from iggco
 
 // pollChecked polls, and returns driver.ErrFailedRead if the response hides a failed read (see empty.go).
 func (d *Driver) pollChecked(ctx context.Context, p partition, from iggcon.PollingStrategy, count uint32) (driver.Polled, error) {
-	polled, err := d.poll(ctx, p, from, count)
+	polled, err := d.version.poll(ctx, p, from, count)
 	switch {
-	case isUnreadable(err): // readers would skip the message as a torn write, which this server does not have
-		return driver.Polled{}, driver.FailedRead(p.topic, p.id)
 	case err != nil:
 		return driver.Polled{}, err
 	// An empty response may hide a failed read if it shows a log that never had a message, or if the poll asked for a
@@ -109,15 +107,24 @@ func (d *Driver) pollChecked(ctx context.Context, p partition, from iggcon.Polli
 	return polled, nil
 }
 
-func isUnreadable(err error) bool {
-	return driver.Unreadable(err) || driver.Code(err) == ierror.CannotReadMessageCode
+// poll sends a plain poll, which only its count limits.
+func (d *Driver) poll(ctx context.Context, p partition, from iggcon.PollingStrategy, count uint32) (driver.Polled, error) {
+	request := d.pollRequest(p, from, codec.Poll(p.topic.Stream, p.topic.Name, p.id, from, count))
+	body, err := d.exchange(ctx, p, request)
+	return d.decodePolled(p, request, body, err)
 }
 
-func (d *Driver) poll(ctx context.Context, p partition, from iggcon.PollingStrategy, count uint32) (driver.Polled, error) {
-	request := node.Request{Request: codec.Poll(p.topic.Stream, p.topic.Name, p.id, from, count), Lane: d.pollLane(p.topic, from), Name: pool.NamePoll}
-	request.Memory = new(driver.PollMemory)
-	body, err := d.exchange(ctx, p, request)
-	if err != nil {
+func (d *Driver) pollRequest(p partition, from iggcon.PollingStrategy, r codec.Request) node.Request {
+	return node.Request{Request: r, Lane: d.pollLane(p.topic, from), Name: pool.NamePoll, Memory: new(driver.PollMemory)}
+}
+
+// decodePolled decodes the result of a pollRequest.
+func (d *Driver) decodePolled(p partition, request node.Request, body []byte, err error) (driver.Polled, error) {
+	switch code := driver.Code(err); {
+	// Readers would skip an Unreadable message as a torn write, which these servers do not have.
+	case driver.Unreadable(err), code == ierror.CannotReadMessageCode, code == ierror.InvalidBatchChecksumCode:
+		return driver.Polled{}, driver.FailedRead(p.topic, p.id)
+	case err != nil:
 		return driver.Polled{}, err
 	}
 	buf := request.Memory.Holding(body)

@@ -65,11 +65,13 @@ func (d server010) Pins(ctx context.Context, t driver.Topic, id uint32, end uint
 		return nil, err
 	}
 	for _, n := range d.nodes.Nodes() {
-		r := logstart.Replica{Node: n.Address(), Stored: stored, Offset: offset}
+		r := logstart.Replica{Node: n.Address(), Offset: offset}
 		if n.Reachable() {
 			size, err := d.sizeAt(ctx, n, partition{t, id})
-			// The statistics are zero at a node that lacks the partition.
-			r.Known = err == nil && size != logSize{} && size.current+1 >= end
+			// The statistics are zero at a node that has no message yet, and at one that does not store the partition.
+			hasMessages := size != logSize{}
+			r.Known = err == nil && (hasMessages || !d.onSomeNodes(topic))
+			r.Stored = stored && hasMessages && size.current+1 >= end
 		}
 		replicas = append(replicas, r)
 	}

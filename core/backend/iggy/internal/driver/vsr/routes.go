@@ -50,6 +50,11 @@ func (d server010) exchangeWith(ctx context.Context, p partition, r node.Request
 // atPrimary sends a request to a partition's primary, and follows its moves for up to the request
 // timeout. It never repeats a write that may have had an effect.
 func (d server010) atPrimary(ctx context.Context, p partition, request node.Request) ([]byte, *route, error) {
+	return d.atPrimaryWith(ctx, p, request, true)
+}
+
+// atPrimaryWith is atPrimary. Unless waitOutRefusals is set, it returns a refusedError instead of pausing after one.
+func (d server010) atPrimaryWith(ctx context.Context, p partition, request node.Request, waitOutRefusals bool) ([]byte, *route, error) {
 	topic := d.routes.of(p.topic)
 	for retries, first := d.newRetries(), true; ; first = false {
 		if request.Command.Operation != frame.Read && d.nodes.Replicated() && !d.nodes.Up() {
@@ -79,6 +84,9 @@ func (d server010) atPrimary(ctx context.Context, p partition, request node.Requ
 				continue
 			}
 		}
+		if !waitOutRefusals && errors.Is(err, refusedError{}) {
+			return nil, nil, err
+		}
 		if err := retries.wait(ctx, err); err != nil {
 			return nil, nil, err
 		}
@@ -87,7 +95,7 @@ func (d server010) atPrimary(ctx context.Context, p partition, request node.Requ
 
 // blamesRoute reports whether a request may have failed because its route is out of date.
 func blamesRoute(err error) bool {
-	return driver.AsUnanswered(err) != nil || driver.Code(err) == codec.OtherIncarnation || isMissingPartition(err) ||
+	return driver.AsUnanswered(err) != nil || driver.Code(err) == ierror.HistoryUnavailableCode || isMissingPartition(err) ||
 		driver.IsUnreachable(err) && !driver.UnreadableOrTooLarge(err)
 }
 

@@ -5,10 +5,10 @@ import (
 	"sync"
 	"time"
 
+	ierror "github.com/apache/iggy/foreign/go/errors"
 	"go.uber.org/zap"
 
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
-	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/vsr/codec"
 )
 
 // A partition of a cluster can stop committing while all nodes respond. In 0.9.0-edge.5, the primary
@@ -99,5 +99,5 @@ func (r *stallReporter) allow(node string, now time.Time) bool {
 // isUncommitted reports whether the driver or the node has given up waiting for the commit of a write.
 func isUncommitted(err error) bool {
 	u := driver.AsUnanswered(err)
-	return u != nil && (errors.Is(u.Cause, driver.ErrTimeout) || driver.Code(u.Cause) == codec.NotCommitted)
+	return u != nil && (errors.Is(u.Cause, driver.ErrTimeout) || driver.Code(u.Cause) == ierror.TransientNotCommittedCode)
 }

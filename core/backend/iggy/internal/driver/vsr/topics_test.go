@@ -103,13 +103,13 @@ func TestRefusedRepetitionProvesNothingOn09(t *testing.T) {
 func TestDeferredBarrierConfirmsTheLeaderOn09(t *testing.T) {
 	f, server := fake(t, iggytest.V09)
 	confirmAfterDeferral := func(result ierror.Code) error {
-		server.Inject(standintest.Fault{Code: wiretest.DeleteToken, Kind: standintest.Refuse, Status: uint32(codec.NotCommitted)})
+		server.Inject(standintest.Fault{Code: wiretest.DeleteToken, Kind: standintest.Refuse, Status: uint32(ierror.TransientNotCommittedCode)})
 		server.Inject(standintest.Fault{Code: wiretest.DeleteToken, Kind: standintest.Refuse, Status: uint32(result)})
 		_, err := f.confirmLeader(t.Context())
 		return err
 	}
 	require.NoError(t, confirmAfterDeferral(ierror.ResourceNotFoundCode))
-	require.ErrorIs(t, confirmAfterDeferral(codec.NotAccepted), backend.ErrUnavailable, "a node that no longer leads confirms nothing")
+	require.ErrorIs(t, confirmAfterDeferral(ierror.TransientNotAcceptedCode), backend.ErrUnavailable, "a node that no longer leads confirms nothing")
 }
 
 func TestDurability(t *testing.T) {

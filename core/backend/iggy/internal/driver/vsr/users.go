@@ -24,9 +24,9 @@ func (d *Driver) User(ctx context.Context, name string) (iggcon.UserInfoDetails,
 	return lookUp(ctx, d, pool.NameGetUser, codec.GetUser(name), d.dialect.DecodeUser, driver.ErrNoUser)
 }
 
-// UserNames implements driver.Users.
-func (d *Driver) UserNames(ctx context.Context) ([]string, error) {
-	return query(ctx, d, pool.NameGetUsers, codec.GetUsers(), d.dialect.DecodeUserNames)
+// ListUsers implements driver.Users.
+func (d *Driver) ListUsers(ctx context.Context) ([]iggcon.UserInfo, error) {
+	return query(ctx, d, pool.NameGetUsers, codec.GetUsers(), d.dialect.DecodeUsers)
 }
 
 // OwnUserID implements driver.Driver.
@@ -72,6 +72,9 @@ func (d *Driver) CheckPassword(ctx context.Context, name, password string) error
 		}
 	}
 	d.checks.spend() // unless the server has refused the login, it may have opened a session
+	if errors.Is(err, driver.ErrMappedUser) {
+		return fmt.Errorf("%w: %w", driver.ErrWrongPassword, err)
+	}
 	if err != nil {
 		return driver.Unavailable(err)
 	}

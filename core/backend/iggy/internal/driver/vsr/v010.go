@@ -5,6 +5,7 @@ import (
 	"errors"
 	"math"
 
+	iggcon "github.com/apache/iggy/foreign/go/contracts"
 	ierror "github.com/apache/iggy/foreign/go/errors"
 	"go.uber.org/zap"
 
@@ -19,9 +20,9 @@ import (
 type server010 struct{ *Driver }
 
 func (d server010) capabilities(caps *driver.Capabilities) {
-	caps.Protocol, caps.TopicReplicas, caps.LateWrites = driver.Protocol010, true, true
+	caps.Protocol, caps.TestedVersions = driver.Protocol010, []string{"0.10.0"}
+	caps.TopicReplicas, caps.LateWrites, caps.LimitedPolls = true, true, true
 	caps.Barrier, caps.Incarnations, caps.Arrivals, caps.Segments = d, d, d, d
-	caps.LowestStreamID = true
 	caps.ExternalGroups, caps.Sessions, caps.Encryption = d, d, d
 }
 
@@ -35,6 +36,38 @@ func (d server010) DeleteSegments(ctx context.Context, t driver.Topic, id, count
 		return err
 	}
 	return d.Driver.DeleteSegments(ctx, t, id, count)
+}
+
+// poll limits the response by bytes, unless it asks for only one message.
+//
+// A limited poll reports an I/O error as "try again", like a partition that is not ready. A lasting one would never
+// count as a failed read, so that no hole would be found. After a refusal, a plain poll for the first message therefore
+// decides: it waits for the partition as usual, and is empty after an I/O error.
+func (d server010) poll(ctx context.Context, p partition, from iggcon.PollingStrategy, count uint32) (driver.Polled, error) {
+	if count <= 1 {
+		return d.Driver.poll(ctx, p, from, count)
+	}
+	polled, err := d.pollLimited(ctx, p, from, count)
+	if !errors.Is(err, refusedError{}) {
+		return polled, err
+	}
+	first, err := d.Driver.poll(ctx, p, from, 1)
+	if err != nil || len(first.Messages) == 0 {
+		return first, err
+	}
+	polled, err = d.pollLimited(ctx, p, from, count)
+	if errors.Is(err, refusedError{}) { // as if the server has no capacity for limited polls
+		return first, nil
+	}
+	first.Release()
+	return polled, err
+}
+
+// pollLimited sends a limited poll, and does not wait if the server refuses it.
+func (d server010) pollLimited(ctx context.Context, p partition, from iggcon.PollingStrategy, count uint32) (driver.Polled, error) {
+	request := d.pollRequest(p, from, codec.LimitedPoll(p.topic.Stream, p.topic.Name, p.id, from, count, driver.MaxPollBytes))
+	body, _, err := d.atPrimaryWith(ctx, p, request, false)
+	return d.decodePolled(p, request, body, err)
 }
 
 // awaitReplaced has nothing to wait for, because every request names an incarnation.
@@ -55,6 +88,8 @@ func (d server010) committedEnd(ctx context.Context, p partition, _ *replicatedL
 		return 0, driver.Unavailable(d.unexpected("a barrier was rejected: " + err.Error()))
 	case err != nil:
 		return 0, err
+	case !d.nodes.Replicated(): // the end only serves to recognize a node that lags
+		return 0, nil
 	}
 	// A poll past the end shows the current offset. But that is 0 for an empty log, for a log of one message, and
 	// after a failed read. A poll from offset 0 finds the one message, and the statistics reveal the failed read.
@@ -170,7 +205,7 @@ func (d server010) RehearseRecovery(ctx context.Context, t driver.Topic) error {
 	if err != nil {
 		return err
 	}
-	if _, err = d.interpret(metadata, r, abandoned.Response); err == nil || driver.Code(err) == codec.NotCommitted {
+	if _, err = d.interpret(metadata, r, abandoned.Response); err == nil || driver.Code(err) == ierror.TransientNotCommittedCode {
 		err = d.recoverChange(ctx, r, abandoned.Lost, errors.New("a new connection does not get the result of the session's last request"))
 	}
 	// The recovery should have ended the session, so try to continue it.

@@ -43,10 +43,8 @@ func newServer09(d *Driver) server09 {
 
 func (d server09) capabilities(caps *driver.Capabilities) {
 	caps.Protocol, caps.TestedVersions = driver.Protocol09, []string{"0.9.0"}
-	caps.BackgroundPartitions, caps.LowestStreamID, caps.Segments = true, true, d
-	if !d.nodes.Replicated() {
-		caps.Peers = peers{d.nodes.Nodes()[0], d.Driver}
-	}
+	caps.BackgroundPartitions, caps.Segments = true, d
+	caps.InheritedPermissions, caps.LowestStreamID = true, true
 	if d.leavesFiles() {
 		caps.StagedCreation, caps.Staging, caps.Eraser = true, d, d
 	}

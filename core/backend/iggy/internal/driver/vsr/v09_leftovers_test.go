@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	ierror "github.com/apache/iggy/foreign/go/errors"
 	"github.com/stretchr/testify/require"
 	"go.uber.org/zap"
 	"go.uber.org/zap/zaptest/observer"
@@ -191,7 +192,7 @@ func TestUnexpectedResponseLeadsToAPlainCreation(t *testing.T) {
 }
 
 func TestCreationWaitsForABusyServer(t *testing.T) {
-	for _, fault := range []standintest.Fault{{Kind: standintest.Refuse, Status: uint32(codec.NotAccepted)}, {Kind: standintest.CutBefore}} {
+	for _, fault := range []standintest.Fault{{Kind: standintest.Refuse, Status: uint32(ierror.TransientNotAcceptedCode)}, {Kind: standintest.CutBefore}} {
 		t.Run(fmt.Sprint(fault.Kind), func(t *testing.T) {
 			f, server := fake(t, iggytest.V09)
 			if fault.Kind == standintest.Refuse {

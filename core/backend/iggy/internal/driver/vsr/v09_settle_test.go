@@ -5,13 +5,13 @@ import (
 	"testing"
 	"time"
 
+	ierror "github.com/apache/iggy/foreign/go/errors"
 	"github.com/stretchr/testify/require"
 
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/backend/iggy/iggytest"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/pool"
-	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/vsr/codec"
 	"github.com/iggykafka/gateway/internal/test/standintest"
 	"github.com/iggykafka/gateway/internal/test/vsrtest"
 	"github.com/iggykafka/gateway/internal/test/wiretest"
@@ -58,7 +58,7 @@ func TestListWithoutOwnConnectionIsRejected(t *testing.T) {
 // A login that the server has not committed does not show that the writes before it have ended.
 func TestBarrierIsRepeatedUntilItIsCommitted(t *testing.T) {
 	f, server := fake(t, iggytest.V09)
-	deferred := server.Inject(standintest.Fault{Code: vsrtest.Register, Kind: standintest.Refuse, Status: uint32(codec.NotCommitted), Times: -1})
+	deferred := server.Inject(standintest.Fault{Code: vsrtest.Register, Kind: standintest.Refuse, Status: uint32(ierror.TransientNotCommittedCode), Times: -1})
 	settled := make(chan error, 1)
 	go func() { settled <- f.server09().settle(t.Context(), metadata, nil) }()
 	require.Eventually(t, func() bool { return deferred.Hits() > 2 }, patience, tick)

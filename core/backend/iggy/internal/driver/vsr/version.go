@@ -3,6 +3,8 @@ package vsr
 import (
 	"context"
 
+	iggcon "github.com/apache/iggy/foreign/go/contracts"
+
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/pool"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/vsr/codec"
@@ -16,7 +18,9 @@ type version interface {
 	capabilities(*driver.Capabilities)
 	// exchangeWith is Driver.exchange for a partition.
 	exchangeWith(ctx context.Context, p partition, r node.Request) ([]byte, error)
-	// committedEnd sends a barrier to a partition, and returns its log end offset.
+	// poll reads messages, and does not check whether an empty response is true.
+	poll(ctx context.Context, p partition, from iggcon.PollingStrategy, count uint32) (driver.Polled, error)
+	// committedEnd sends a barrier to a partition, and on a cluster returns its log end offset.
 	committedEnd(ctx context.Context, p partition, log *replicatedLog) (uint64, error)
 	// changeMetadata is Driver.exchange for a metadata write. It also deals with the write's session if the response
 	// is lost.

@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	ierror "github.com/apache/iggy/foreign/go/errors"
 	"go.uber.org/zap"
 
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
@@ -87,7 +88,7 @@ func (w *nodeWatch) wait(ctx context.Context) time.Duration {
 		return quietInterval
 	}
 	table, err := w.node.Wait(ctx, codec.Wait(w.topic.Stream, w.topic.Name, targets, waitTime), waitTime)
-	if code := driver.Code(err); code == codec.NotPrimary || code == codec.OtherIncarnation {
+	if code := driver.Code(err); code == ierror.NotPrimaryCode || code == ierror.HistoryUnavailableCode {
 		for id, r := range used { // the response does not say which route is out of date
 			topic.fail(id, r)
 		}
@@ -103,7 +104,7 @@ func (w *nodeWatch) wait(ctx context.Context) time.Duration {
 
 // warn logs the failure of a waiting poll, unless that is part of normal operation.
 func (w *nodeWatch) warn(err error) {
-	if code := driver.Code(err); code == codec.NotPrimary || code == codec.OtherIncarnation || isMissingPartition(err) || errors.Is(err, node.ErrNoWaiting) {
+	if code := driver.Code(err); code == ierror.NotPrimaryCode || code == ierror.HistoryUnavailableCode || isMissingPartition(err) || errors.Is(err, node.ErrNoWaiting) {
 		return
 	}
 	w.d.waitFailures.Do(func() {

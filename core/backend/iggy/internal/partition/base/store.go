@@ -196,6 +196,9 @@ func (o *opened) readPages(ctx context.Context, first, count int, visit func(Ent
 	for _, fresh := range []bool{false, true} {
 		polled, err = o.store.poll(ctx, o.at, iggcon.OffsetPollingStrategy(uint64(first)), count, fresh) // #nosec G115 -- an index
 		defer polled.Release()
+		if n := len(polled.Messages); err == nil && 0 < n && n < count { // the response was cut off, and says nothing of the rest
+			return o.readEach(ctx, first, count, visit)
+		}
 		if err == nil {
 			entries, err = o.decode(polled.Messages, first, count)
 		}
@@ -217,7 +220,11 @@ func (o *opened) readPages(ctx context.Context, first, count int, visit func(Ent
 		o.damaged.Store(&o.Pages[first])
 		return false, driver.FailedRead(o.at, 0)
 	}
-	// One of the pages is damaged. Read them one by one, so that those before it are still served.
+	return o.readEach(ctx, first, count, visit) // so that the pages before the damaged one are still served
+}
+
+// readEach is readPages with one poll for each page.
+func (o *opened) readEach(ctx context.Context, first, count int, visit func(Entry) bool) (more bool, err error) {
 	for i := range count {
 		if more, err = o.readPages(ctx, first+i, 1, visit); !more {
 			break

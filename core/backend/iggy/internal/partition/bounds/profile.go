@@ -7,12 +7,13 @@ import (
 	"slices"
 	"sync"
 
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
 	"github.com/iggykafka/gateway/core/backend/iggy/message"
 )
 
 const (
 	// SafePollBytes is the size of a response that does no harm, whatever its caller has expected.
-	SafePollBytes = 8 << 20
+	SafePollBytes = driver.MaxPollBytes
 	// A span grows until it has spanBytes. Then the two neighbours with the least joinError are joined, if that error
 	// is below half of spanBytes, or if there are more than maxSpans.
 	spanBytes = 2 << 20

@@ -117,19 +117,22 @@ func (s *Sender) translateSendError(err error) error {
 	return fmt.Errorf("%w: %w", backend.ErrOutcomeUnknown, err)
 }
 
+// translateRejection returns a final error only if the fault lies with the batch or its topic. After any other
+// rejection, such as for a missing permission, producers keep their records and retry until an operator has acted.
 func (s *Sender) translateRejection(err error) error {
 	code := driver.Code(err)
+	nearest, explained := driver.Refusal(err)
 	kind := backend.ErrUnavailable
 	if goneErr := part.GoneError(err); goneErr != nil {
 		kind = goneErr
 		s.Partition.InvalidateTopic()
 		s.writerState.ForgetEnd()
-	} else if code == ierror.TooBigUserHeadersCode || code == ierror.TooBigMessagePayloadCode {
+	} else if errors.Is(nearest, backend.ErrTooLarge) {
 		kind = backend.ErrTooLarge
 	}
 	if code == ierror.UnauthorizedCode && !s.denialLogged {
 		s.denialLogged = true // until a send succeeds again
 		s.Partition.Log.Error("Iggy denies writes to a topic; give the gateway's user the permissions to send and poll messages there", zap.Error(err))
 	}
-	return fmt.Errorf("%w: send to partition %d of %s: %w", kind, s.Partition.Index, s.Partition.IggyTopic.Name, err)
+	return fmt.Errorf("%w: send to partition %d of %s: %w", kind, s.Partition.Index, s.Partition.IggyTopic.Name, explained)
 }

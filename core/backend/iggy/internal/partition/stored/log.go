@@ -68,15 +68,16 @@ type Loss interface {
 // Invariant: every response, except to Peek, updates the bounds before the caller gets it. If a response shows a
 // shorter log than is known to exist, or other messages, Loss examines it, and its end is not recorded.
 type Log struct {
-	Partition  *part.Identity
-	Server     driver.Storage
-	Barrier    driver.Barrier
-	StaleReads bool
-	Clock      *clock.Clock
-	Bounds     Bounds
-	Hidden     *bounds.Hidden
-	Sizes      *bounds.Sizes
-	Loss       Loss
+	Partition    *part.Identity
+	Server       driver.Storage
+	Barrier      driver.Barrier
+	StaleReads   bool
+	LimitedPolls bool
+	Clock        *clock.Clock
+	Bounds       Bounds
+	Hidden       *bounds.Hidden
+	Sizes        *bounds.Sizes
+	Loss         Loss
 
 	denied atomic.Bool // a rejected poll has been logged, and no poll has succeeded since
 }
@@ -150,7 +151,8 @@ func (l *Log) PollError(err error) error {
 		l.Partition.Log.Error("Iggy rejects polls of a partition; give the gateway's user the permission to poll messages there, or see the Iggy server's log",
 			zap.Error(err))
 	}
-	return RejectedPoll{fmt.Errorf("%w: poll partition %d of %s: %w", backend.ErrStorage, l.Partition.Index, l.Partition.IggyTopic.Name, err)}
+	_, explained := driver.Refusal(err)
+	return RejectedPoll{fmt.Errorf("%w: poll partition %d of %s: %w", backend.ErrStorage, l.Partition.Index, l.Partition.IggyTopic.Name, explained)}
 }
 
 // RejectedPoll is the backend.ErrStorage of a poll that the server has answered with an error.

@@ -61,6 +61,7 @@ const (
 	codeGetTokens          = 41
 	codePoll               = 100
 	codeGetRoute           = 105
+	codeLimitedPoll        = 106
 	codeFetch              = 109
 	codeGetConsumerOffset  = 120
 	codeGetStream          = 200

@@ -168,13 +168,13 @@ func FuzzDecoders(f *testing.F) {
 	decoders := []func([]byte) error{
 		errorOf(DecodeSession), errorOf(DecodeMe), errorOf(DecodeOwnUserID), errorOf(DecodeClients), errorOf(DecodeAuthenticatedClients),
 		errorOf(DecodeStats), errorOf(DecodeStream),
-		errorOf(DecodeStreamNames08), errorOf(DecodeTopics08), errorOf(DecodeTopic08), errorOf(DecodeUser08), errorOf(DecodeUserNames08),
+		errorOf(DecodeStreamNames08), errorOf(DecodeTopics08), errorOf(DecodeTopic08), errorOf(DecodeUser08), errorOf(DecodeUsers08),
 		errorOf(DecodeRoute), errorOf(DecodeWaited), errorOf(PolledIncarnation), errorOf(DecodeTokens),
 		func(b []byte) error { _, _, err := DecodeSent(b); return err },
 		func(b []byte) error { _, _, err := Result(b); return err },
 	}
 	for _, d := range []Dialect{V09, V010} {
-		decoders = append(decoders, errorOf(d.DecodeUser), errorOf(d.DecodeUserNames), errorOf(d.DecodeOptionKeys), errorOf(d.DecodeTopics),
+		decoders = append(decoders, errorOf(d.DecodeUser), errorOf(d.DecodeUsers), errorOf(d.DecodeOptionKeys), errorOf(d.DecodeTopics),
 			errorOf(d.DecodeTopic), errorOf(d.DecodeMembers), func(b []byte) error { _, _, err := d.decodeMessages(nil, b); return err })
 	}
 	for _, response := range readFrames(f, responsesFile) {

@@ -12,8 +12,10 @@ import (
 	"time"
 
 	iggcon "github.com/apache/iggy/foreign/go/contracts"
+	ierror "github.com/apache/iggy/foreign/go/errors"
 	"github.com/stretchr/testify/require"
 
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/vsr/frame"
 )
 
@@ -49,6 +51,7 @@ func goldenRequests(t *testing.T) map[string]Request {
 		"get_route": GetRoute("s", "t", 2), "send": send,
 		"poll": Poll("s", "t", 2, iggcon.OffsetPollingStrategy(7), 100), "poll_first": Poll("s", "t", 2, iggcon.FirstPollingStrategy(), 1),
 		"poll_last": Poll("s", "t", 2, iggcon.LastPollingStrategy(), 1), "poll_time": Poll("s", "t", 2, iggcon.TimestampPollingStrategy(9), 1),
+		"poll_limited": LimitedPoll("s", "t", 2, iggcon.OffsetPollingStrategy(7), 100, 8<<20),
 		"create_group": CreateConsumerGroup("s", "t", "barrier"), "delete_offset": DeleteConsumerOffset("barrier", "s", "t", 2),
 		"store_offset": StoreExternalOffset("barrier", "s", "t", 2, 0),
 		"store_pin":    StoreConsumerOffset("pin", "s", "t", 2, 7), "get_pin": GetConsumerOffset("pin", "s", "t", 2),
@@ -71,7 +74,7 @@ func TestApacheCrateAcceptsEveryRequest(t *testing.T) {
 		if r.Command.Stamp != [16]byte{} {
 			r.Command.Stamp = [16]byte{9}
 		}
-		if r.Command.Operation >= opSend || r.Command.Code == codePoll {
+		if r.Command.Operation >= opSend || r.Command.Code == codePoll || r.Command.Code == codeLimitedPoll {
 			r.Command.Context = goldenContext
 		}
 		if r.Command.Operation == frame.Register {
@@ -124,7 +127,7 @@ func TestResponsesOfApacheCrate(t *testing.T) {
 	require.Equal(t, frame.Reply{Number: 12, BodySize: 4, Committed: true, Incarnation: 42}, reply)
 	reply, err = header("not_primary")
 	require.NoError(t, err)
-	require.Equal(t, frame.Reply{Number: 12, Status: uint32(NotPrimary)}, reply)
+	require.Equal(t, frame.Reply{Number: 12, Status: uint32(ierror.NotPrimaryCode)}, reply)
 	_, err = header("wrong_version")
 	require.Equal(t, &frame.Eviction{Reason: frame.IncompatibleProtocol, Min: V010.Version(), Max: V010.Version()}, err)
 	_, err = header("wrong_password")
@@ -133,7 +136,7 @@ func TestResponsesOfApacheCrate(t *testing.T) {
 	require.NoError(t, err)
 	require.EqualValues(t, 2013, status)
 
-	decodes(t, body("session"), DecodeSession, Session{ID: 11, Protocol: V010.Version(), ServerVersion: "0.10.0"})
+	decodes(t, body("session"), DecodeSession, Session{User: 1, ID: 11, Protocol: V010.Version(), ServerVersion: "0.10.0"})
 	me := body("me")
 	decodes(t, me, DecodeMe, "127.0.0.1:5000")
 	decodes(t, me, DecodeOwnUserID, 1)
@@ -151,8 +154,11 @@ func TestResponsesOfApacheCrate(t *testing.T) {
 	groups := body("groups")
 	decodes(t, groups, DecodeGroupNames, []string{"busy", "idle"})
 	decodes(t, groups, DecodeIdleGroups, []string{"idle"})
-	decodes(t, body("users"), V010.DecodeUserNames, []string{"iggy", "alice"})
-	decodes(t, body("waited"), DecodeWaited, []Waited{{Partition: 0, Status: uint32(NotPrimary)}, {Partition: 2, Current: 21, Messages: 2}})
+	decodes(t, body("users"), func(body []byte) ([]string, error) {
+		users, err := V010.DecodeUsers(body)
+		return driver.UserNames(users), err
+	}, []string{"iggy", "alice"})
+	decodes(t, body("waited"), DecodeWaited, []Waited{{Partition: 0, Status: uint32(ierror.NotPrimaryCode)}, {Partition: 2, Current: 21, Messages: 2}})
 	stats, err := DecodeStats(body("stats"))
 	require.NoError(t, err)
 	require.Equal(t, []any{uint32(77), uint64(88), "0.10.0", uint64(5), uint64(6)},

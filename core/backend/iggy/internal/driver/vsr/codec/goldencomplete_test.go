@@ -51,6 +51,7 @@ func TestEveryEncoderAndDecoderHasAGoldenFile(t *testing.T) {
 			f, ok := declaration.(*ast.FuncDecl)
 			switch {
 			case !ok || strings.HasSuffix(file, "_test.go") || !encodesOrDecodes(f) || used[f.Name.Name]:
+			case strings.HasSuffix(f.Name.Name, "08"): // the crate has only the protocol of Iggy 0.10
 			case withoutGoldenFile[f.Name.Name] != "":
 				exempt++
 			default:

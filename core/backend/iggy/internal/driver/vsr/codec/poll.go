@@ -2,6 +2,7 @@ package codec
 
 import (
 	"slices"
+	"time"
 
 	iggcon "github.com/apache/iggy/foreign/go/contracts"
 
@@ -17,6 +18,17 @@ func Poll(stream, topic string, partition uint32, from iggcon.PollingStrategy, c
 	w := newWriter().u8(singleConsumer).u8(numericID).u8(4).u32(0)
 	w = w.id(stream).id(topic).u8(1).u32(partition)
 	return read(codePoll, w.u8(uint8(from.Kind)).u64(from.Value).u32(count).u8(0))
+}
+
+// LimitedPoll is Poll for server 0.10, with a response of at most maxBytes. If the first message is larger, it comes
+// alone. count must not be 0. To the server, this is a waiting poll that does not wait.
+func LimitedPoll(stream, topic string, partition uint32, from iggcon.PollingStrategy, count, maxBytes uint32) Request {
+	const (
+		wait, minCount = 0, 1
+		timeout        = uint64(time.Minute / time.Microsecond) // the driver's own timeout usually ends first
+	)
+	w := writer(Poll(stream, topic, partition, from, count).Frame)
+	return read(codeLimitedPoll, w.u64(wait).u32(minCount).u32(maxBytes).u64(timeout))
 }
 
 // DeleteConsumerOffset deletes the offset that a consumer has stored, through the

@@ -57,12 +57,12 @@ func DecodeUser08(body []byte) (iggcon.UserInfoDetails, error) {
 	return r.withPermissions(r.userHead())
 }
 
-// DecodeUserNames08 decodes the list of users.
-func DecodeUserNames08(body []byte) ([]string, error) {
+// DecodeUsers08 decodes the list of users.
+func DecodeUsers08(body []byte) ([]iggcon.UserInfo, error) {
 	r := reader{rest: body}
-	var names []string
+	var users []iggcon.UserInfo
 	for r.more() {
-		names = append(names, r.userHead().Username)
+		users = append(users, r.userHead())
 	}
-	return names, r.err
+	return users, r.err
 }

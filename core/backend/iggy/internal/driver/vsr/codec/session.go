@@ -62,6 +62,7 @@ func Logout() Request { return V010.Stamp(write(opLogout, frame.New(0))) }
 
 // Session is the response to Register.
 type Session struct {
+	User          uint32
 	ID            uint64
 	Protocol      frame.Version
 	ServerVersion string
@@ -70,8 +71,7 @@ type Session struct {
 // DecodeSession decodes the payload of the response to Register.
 func DecodeSession(payload []byte) (Session, error) {
 	r := reader{rest: payload}
-	r.u32() // user ID
-	s := Session{ID: r.u64(), Protocol: frame.Version(r.u32()), ServerVersion: r.name()}
+	s := Session{User: r.u32(), ID: r.u64(), Protocol: frame.Version(r.u32()), ServerVersion: r.name()}
 	if s.ID == 0 {
 		r.fail("session 0")
 	}

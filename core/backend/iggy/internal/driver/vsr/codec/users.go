@@ -25,14 +25,14 @@ func (r *reader) withPermissions(info iggcon.UserInfo) (iggcon.UserInfoDetails, 
 // GetUsers lists the users.
 func GetUsers() Request { return read(codeGetUsers, newWriter()) }
 
-// DecodeUserNames returns their names.
-func (d Dialect) DecodeUserNames(body []byte) ([]string, error) {
+// DecodeUsers decodes that list.
+func (d Dialect) DecodeUsers(body []byte) ([]iggcon.UserInfo, error) {
 	r := reader{rest: body}
-	var names []string
+	var users []iggcon.UserInfo
 	for r.more() {
-		names = append(names, r.user(d).Username)
+		users = append(users, r.user(d))
 	}
-	return names, r.err
+	return users, r.err
 }
 
 func (r *reader) user(d Dialect) iggcon.UserInfo {

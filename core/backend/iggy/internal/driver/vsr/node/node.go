@@ -3,6 +3,7 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -94,10 +95,26 @@ func (p *Pool) RunsSince(ctx context.Context, connection uint64) bool {
 
 // Login authenticates on a separate connection and logs out. The server replicates a
 // login like any metadata change. A refusal wraps a *frame.Eviction.
+//
+// With external_auth, server 0.10 lets another service accept a name that it does not know, and map it to one of its
+// own users. The caller would take the name for that of the user, so Login returns driver.ErrMappedUser.
 func (p *Pool) Login(ctx context.Context, credentials codec.Credentials) error {
 	ctx, cancel := context.WithTimeout(ctx, p.cfg.ConnectTimeout)
 	defer cancel()
-	return p.Use(ctx, p.newSession(credentials), nil)
+	s := p.newSession(credentials)
+	if p.dialect != codec.V010 || credentials.Token != "" {
+		return p.Use(ctx, s, nil)
+	}
+	var own bool
+	var unknown error
+	err := p.Use(ctx, s, func(c *pool.Conn) error {
+		own, unknown = s.isOf(c.RoundTrip, credentials.Username)
+		return nil // so that Use logs out
+	})
+	if err != nil || unknown != nil || own {
+		return cmp.Or(err, unknown)
+	}
+	return driver.ErrMappedUser
 }
 
 // sealed writes a request's header. The session adds the sender.
@@ -134,7 +151,7 @@ func (r Response) Result() ([]byte, error) {
 func (r Response) finality(dialect codec.Dialect) error {
 	_, err := r.Result()
 	switch proven, _ := r.Commit(); {
-	case driver.Code(err) == codec.NotCommitted:
+	case driver.Code(err) == ierror.TransientNotCommittedCode:
 		return ErrPending
 	case err == nil && dialect != codec.V010:
 		return nil

@@ -36,6 +36,7 @@ type session struct {
 	credentials codec.Credentials
 	sender      frame.Sender
 	secret      codec.BindSecret
+	user        uint32 // the ID of the user that the login has returned
 	// bindOnly is set once the session is kept only to resolve a lost write. open then fails if the session has
 	// ended, instead of registering a new one.
 	bindOnly bool
@@ -87,6 +88,7 @@ func (s *session) register(roundTrip roundTripper) error {
 	if s.dialect == codec.V010 && registered.Protocol < s.dialect.Version() {
 		return &frame.Eviction{Reason: frame.IncompatibleProtocol, Min: registered.Protocol, Max: registered.Protocol}
 	}
+	s.user = registered.User
 	// Request numbers start at a random point between 2^61 and 2^62. If a response reaches the wrong connection, it
 	// then matches no request there.
 	s.sender.Session, s.sender.Number = registered.ID, binary.LittleEndian.Uint64(random[16:])>>3|1<<61
@@ -137,6 +139,19 @@ func (s *session) logOut(roundTrip roundTripper) error {
 	return err
 }
 
+// isOf reports whether the session belongs to the user with a name. Every user may read its own entry.
+func (s *session) isOf(roundTrip roundTripper, name string) (bool, error) {
+	response, err := roundTrip.ask(codec.GetUser(name))
+	switch {
+	case driver.Code(err) == ierror.UnauthorizedCode, err == nil && len(response.Body) == 0:
+		return false, nil
+	case err != nil:
+		return false, err
+	}
+	user, err := s.dialect.DecodeUser(response.Body)
+	return user.Id == s.user, driver.BadReply(err)
+}
+
 // pooledSession is a session with the gateway's own credentials.
 type pooledSession struct {
 	*session
@@ -149,15 +164,12 @@ func (s *pooledSession) Open(c *pool.Conn) (peer string, err error) {
 	if _, err := s.session.Open(c); err != nil {
 		return "", s.protocol.explain(err)
 	}
-	if s.dialect == codec.V010 { // the driver never looks for a connection in this server's list of clients
-		return "", nil
-	}
 	response, err := c.RoundTrip(sealed(codec.GetMe()))
 	if err != nil || response.Status != 0 {
 		return "", err
 	}
 	peer, err = codec.DecodeMe(response.Body)
-	if err == nil {
+	if err == nil && s.dialect == codec.V09 {
 		s.protocol.history.add(s.sender.Session)
 	}
 	return peer, driver.BadReply(err)

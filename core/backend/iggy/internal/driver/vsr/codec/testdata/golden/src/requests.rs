@@ -19,7 +19,7 @@ pub fn check(request: &str, frame: &[u8]) {
     if expected.request_checksum != 0 {
         expected.request_checksum = 9; // instead of a random one
     }
-    if expected.operation.is_partition() || code == POLL_MESSAGES_CODE {
+    if expected.operation.is_partition() || code == POLL_MESSAGES_CODE || code == POLL_MESSAGES_DEFERRED_CODE {
         CONTEXT.stamp(&mut expected);
     }
     assert_eq!(head, bytemuck::bytes_of(&expected));
@@ -106,6 +106,12 @@ fn check_body(request: &str, b: &[u8]) -> u32 {
         "poll_first" => poll(WirePollingStrategy::first(), 1),
         "poll_last" => poll(WirePollingStrategy::last(), 1),
         "poll_time" => poll(WirePollingStrategy::timestamp(9), 1),
+        "poll_limited" => {
+            let strategy = WirePollingStrategy::offset(7);
+            let poll = PollMessagesRequest { consumer, stream_id, topic_id, partition_id: Some(2), strategy, count: 100, auto_commit: false };
+            let request = DeferredPollMessagesRequest { poll, wait_us: 0, min_count: 1, max_bytes: 8 << 20, request_timeout_us: 60_000_000 };
+            same(b, POLL_MESSAGES_DEFERRED_CODE, request)
+        }
         "create_group" => same(b, CREATE_CONSUMER_GROUP_CODE, CreateConsumerGroupRequest { stream_id, topic_id, name: name("barrier") }),
         "delete_offset" => {
             let consumer = WireConsumer::consumer(id("barrier"));
