@@ -83,7 +83,9 @@ func checkManual(t *testing.T, unpacked string) {
 	require.Contains(t, Read(t, unpacked+"/docs/tasks/replica.md"), "](../../deploy/production/pair.yaml)")
 	require.FileExists(t, unpacked+"/handlers/produce/README.md")
 	require.Contains(t, Read(t, unpacked+"/docs/upgrading.md"), "](../CHANGELOG.md)")
-	script, err := os.Stat(unpacked + "/deploy/production/credentials.sh")
-	require.NoError(t, err)
-	require.EqualValues(t, 0o755, script.Mode().Perm())
+	for _, name := range []string{"deploy/production/credentials.sh", "scripts/repair-iggy-0.10.sh"} {
+		script, err := os.Stat(unpacked + "/" + name)
+		require.NoError(t, err)
+		require.EqualValues(t, 0o755, script.Mode().Perm(), name)
+	}
 }

@@ -1,3 +1,3 @@
 // Package scripts tests .ci/run, the Makefile and the scripts that the workflows call, with fakes of the
-// programs that they start, and the repair script for Iggy 0.8. It has no other code.
+// programs that they start, and the scripts and commands that repair and start Iggy. It has no other code.
 package scripts
