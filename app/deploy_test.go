@@ -78,17 +78,18 @@ func requireIggyStarts(t *testing.T, version, variables string) {
 }
 
 func TestIggyEnvironments(t *testing.T) {
-	for version, page := range map[string]string{"0.8": "../docs/reference/iggy-0.8.md", "0.9": "../docs/tasks/run-on-iggy.md"} {
+	for _, version := range []string{"0.8", "0.9", "0.10"} {
 		requireIggyStarts(t, version, deployFile(t, "production/iggy-"+version+".env"))
-		command := regexp.MustCompile(`(?s)docker run .*? apache/iggy:` + regexp.QuoteMeta(version)).FindString(deployFile(t, page))
-		requireIggyStarts(t, version, command)
-		require.Contains(t, command, " -v iggy-"+version+":", "Iggy 0.9 destroys the data of 0.8")
 	}
+	trial := regexp.MustCompile(`(?s)docker run .*?:0\.10\.0`).FindString(deployFile(t, "../docs/tasks/run-on-iggy.md"))
+	requireIggyStarts(t, "0.10", trial)
+	require.Contains(t, trial, " -v iggy-0.10:", "no version opens the data of another")
 }
 
 func TestComposeConfiguration(t *testing.T) {
 	type service struct {
 		Image       string
+		Build       struct{ Dockerfile string }
 		Environment map[string]string
 		Volumes     []string
 	}
@@ -98,20 +99,30 @@ func TestComposeConfiguration(t *testing.T) {
 		}
 		return variables
 	}
-	// Earlier releases have stored the data of Iggy 0.8, which 0.9 destroys, in the volume "iggy".
-	for file, want := range map[string]struct{ version, volume, durability string }{
-		"compose.yaml":     {"0.9.0", "iggy-0.9:/app/local_data", "fsync"},
-		"compose-0.8.yaml": {"0.8.0", "iggy:/var/lib/iggy", "fsync"},
+	// Earlier releases have stored the data of Iggy 0.8, which 0.9 destroys, in the volume "kafka-gateway_iggy",
+	// and that of 0.9 in "kafka-gateway_iggy-0.9".
+	for file, want := range map[string]struct{ version, volumes string }{
+		"compose.yaml":     {"0.10.0", "iggy-0.10:/app/local_data iggy-0.9:/app/iggy-0.9:ro"},
+		"compose-0.9.yaml": {"0.9.0", "iggy-0.9:/app/local_data"},
+		"compose-0.8.yaml": {"0.8.0", "iggy:/var/lib/iggy"},
 	} {
-		var compose struct{ Services map[string]service }
+		var compose struct {
+			Name     string
+			Services map[string]service
+		}
 		require.NoError(t, yaml.Unmarshal([]byte(deployFile(t, file)), &compose))
 		server := compose.Services["iggy"]
-		require.Equal(t, "apache/iggy:"+want.version, server.Image)
-		require.Equal(t, []string{want.volume}, server.Volumes)
+		if server.Image == "" {
+			require.Contains(t, deployFile(t, "../"+server.Build.Dockerfile), "\nFROM apache/iggy:"+want.version+"\n")
+		} else {
+			require.Equal(t, "apache/iggy:"+want.version, server.Image)
+		}
+		require.Equal(t, "kafka-gateway", compose.Name)
+		require.Equal(t, strings.Fields(want.volumes), server.Volumes)
 		requireIggyStarts(t, want.version, strings.Join(environ(server), " "))
 		l := loadDeployed(t, deployFile(t, "container.yaml"), environ(compose.Services["gateway"]))
 		require.Equal(t, "iggy", l.Storage.Backend)
-		require.EqualValues(t, want.durability, l.Iggy.Durability)
+		require.EqualValues(t, "fsync", l.Iggy.Durability)
 		require.Empty(t, l.otherBackendSettings())
 		require.Equal(t, "gateway:9094", l.Server.Listeners["docker"].Advertise)
 		require.NotContains(t, deployFile(t, file), ":?", "logs and down must work without the password")

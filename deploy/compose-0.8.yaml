@@ -8,7 +8,7 @@ name: kafka-gateway
 services:
   iggy:
     # These settings are for Iggy 0.8 only. Later versions refuse them, and destroy the data of 0.8.
-    # See "Iggy 0.8" in docs/reference/iggy.md.
+    # See docs/reference/older-iggy.md.
     image: apache/iggy:0.8.0
     restart: unless-stopped
     environment:

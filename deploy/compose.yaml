@@ -7,9 +7,21 @@ name: kafka-gateway
 
 services:
   iggy:
-    # Iggy 0.9 destroys the data of 0.8, so never give it the volume of compose-0.8.yaml.
     # See docs/tasks/run-on-iggy.md.
-    image: apache/iggy:0.9.0
+    build:
+      context: ..
+      dockerfile: deploy/Dockerfile.iggy
+    # Iggy 0.10 cannot open the data of 0.9. If this project has such data, an empty server must not take its place.
+    entrypoint:
+      - sh
+      - -ec
+      - |
+        if [ -n "$$(ls -A iggy-0.9)" ] && [ ! -e local_data/storage-format ]; then
+          echo "The volume iggy-0.9 has data. Keep it with deploy/compose-0.9.yaml, or see docs/tasks/upgrade-iggy.md." >&2
+          exit 1
+        fi
+        repair-iggy-0.10.sh local_data
+        exec iggy-server
     restart: unless-stopped
     environment:
       IGGY_ROOT_USERNAME: iggy
@@ -20,15 +32,13 @@ services:
       IGGY_QUIC_ENABLED: "false"
       IGGY_WEBSOCKET_ENABLED: "false"
       IGGY_SHARDING_CPU_ALLOCATION: all # the default fails on Docker Desktop
-      IGGY_DATA_MAINTENANCE_MESSAGES_CLEANER_ENABLED: "true"
-      IGGY_PERSONAL_ACCESS_TOKEN_CLEANER_ENABLED: "false" # or one expired token stops Iggy 0.9
     # Iggy uses io_uring, locks memory and pins its threads to cores.
     security_opt: [seccomp:unconfined]
     cap_add: [SYS_NICE]
     ulimits:
       memlock: -1
     ports: ["127.0.0.1:8090:8090"]
-    volumes: [iggy-0.9:/app/local_data]
+    volumes: [iggy-0.10:/app/local_data, iggy-0.9:/app/iggy-0.9:ro]
 
   gateway:
     build:
@@ -41,7 +51,6 @@ services:
       KAFKA_GATEWAY_STORAGE__DIR: "" # the image sets it for the embedded store
       KAFKA_GATEWAY_IGGY__ADDRESS: iggy:8090
       KAFKA_GATEWAY_IGGY__PASSWORD: ${IGGY_PASSWORD:-}
-      KAFKA_GATEWAY_IGGY__DURABILITY: fsync # survive a power failure
       KAFKA_GATEWAY_LISTENERS__DOCKER__LISTEN: 0.0.0.0:9094
       KAFKA_GATEWAY_LISTENERS__DOCKER__ADVERTISE: gateway:9094
     healthcheck:
@@ -55,4 +64,5 @@ services:
     ports: ["127.0.0.1:9092:9092", "127.0.0.1:9644:9644"]
 
 volumes:
+  iggy-0.10:
   iggy-0.9:

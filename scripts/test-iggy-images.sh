@@ -16,7 +16,7 @@ fail() {
 
 [ $# -gt 0 ] || fail "usage: $0 VERSION..."
 for version; do
-	[[ $version =~ ^0\.(9|10)\.[0-9A-Za-z.-]+$ ]] || fail "\"$version\" is not a version of Iggy 0.9 or 0.10"
+	[[ $version =~ ^0\.(9|10)\.[0-9]+$ ]] || fail "\"$version\" is not a version of a release of Iggy 0.9 or 0.10"
 done
 [ "$(uname)" = Linux ] || fail "the tests start Iggy's server only on Linux"
 

@@ -13,7 +13,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        iggy: [0.9.0, 0.10.0]
+        iggy: [0.10.0, 0.9.0]
     runs-on: ubuntu-24.04
     timeout-minutes: 120
     steps:

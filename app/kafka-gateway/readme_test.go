@@ -29,6 +29,19 @@ func TestReadmeRoundTrip(t *testing.T) {
 	})
 }
 
+// A reader saves the sample as the only file of a program.
+func TestReadmeHandlerCompilesAsShown(t *testing.T) {
+	t.Parallel()
+	_, sample, _ := strings.Cut(pagetest.Read(t, "../../README.md").Section(t, "Extend it"), "```go\n")
+	sample, _, _ = strings.Cut(sample, "```")
+	require.Contains(t, sample, "handler.Replacement")
+	file := filepath.Join(t.TempDir(), "main.go")
+	require.NoError(t, os.WriteFile(file, []byte(sample), 0o600))
+	// With -export, go list compiles the file, and saves the time of linking it.
+	out, err := exec.CommandContext(t.Context(), "go", "list", "-export", file).CombinedOutput() // #nosec G204 -- the test's own file
+	require.NoError(t, err, "%s", out)
+}
+
 // readmeCommands returns the lines of a README section that run kafka-gateway.
 func readmeCommands(t *testing.T, heading string) (commands []string) {
 	readme, err := os.ReadFile("../../README.md")

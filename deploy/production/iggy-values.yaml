@@ -12,4 +12,4 @@ config:
     tls:
       enabled: true
       ca_file: /run/secrets/kafka-tls/ca.crt
-    durability: fsync # survive a power failure; on Iggy 0.8, iggy-0.8.env does that
+    durability: fsync # survive a power failure

@@ -31,7 +31,7 @@ iggy:
   tls:
     enabled: true
     ca_file: /etc/kafka-gateway/ca.crt
-  durability: fsync               # survive a power failure; on Iggy 0.8, iggy-0.8.env does that
+  durability: fsync               # survive a power failure
 scale_out:
   enabled: true
   secret_file: /etc/kafka-gateway/gateways.secret

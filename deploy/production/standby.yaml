@@ -30,5 +30,5 @@ iggy:
   tls:
     enabled: true
     ca_file: /etc/kafka-gateway/ca.crt
-  durability: fsync               # survive a power failure; on Iggy 0.8, iggy-0.8.env does that
+  durability: fsync               # survive a power failure
   standby: true

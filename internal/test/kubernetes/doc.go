@@ -8,7 +8,7 @@
 //	KAFKA_GATEWAY_TEST_KUBECONFIG     the file whose current context is the cluster; no other is ever used
 //	KAFKA_GATEWAY_TEST_IMAGE          the image of this checkout
 //	KAFKA_GATEWAY_TEST_RELEASE_IMAGE  the image of the latest release
-//	KAFKA_GATEWAY_TEST_IGGY_IMAGE     an image of Iggy 0.9
+//	KAFKA_GATEWAY_TEST_IGGY_IMAGE     an image of deploy/Dockerfile.iggy
 //	KAFKA_GATEWAY_TEST_STORAGE_CLASS  a class that allows expansion, and provides eight volumes of 1Gi
 //
 // The cluster must also have busybox:1.37, or be able to pull it. Each test creates a namespace, and deletes it.

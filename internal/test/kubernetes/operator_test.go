@@ -146,12 +146,9 @@ func (o *operator) restrict() {
 func (o *operator) startIggy() {
 	o.run(fmt.Sprintf(`deploy/production/credentials.sh --names iggy
 		secret iggy-tls --from-file=iggy/tls.crt --from-file=iggy/tls.key
-		kubectl create configmap iggy --from-env-file deploy/production/iggy-0.9.env
+		kubectl create configmap iggy --from-env-file deploy/production/iggy-0.10.env
 		sed 's|IMAGE|%s|' iggy.yaml | kubectl apply -f -
 		kubectl wait --for condition=Ready --timeout 5m pod/iggy`, setting(o.t, "IGGY_IMAGE")))
-	o.await(`set -o pipefail
-		token() { kubectl exec iggy -c shell -- wget -qO- --header 'Content-Type: application/json' "$@" | sed 's/.*"token":"\([^"]*\)".*/\1/'; }
-		session=$(token --post-data '{"username": "iggy", "password": "secret"}' http://127.0.0.1:3000/users/login)
-		token --header "Authorization: Bearer $session" --post-data '{"name": "gateway", "expiry": 18446744073709551615}' http://127.0.0.1:3000/personal-access-tokens > iggy.token
-		echo >> iggy.token`)
+	recipe := pagetest.Read(o.t, "../../../docs/tasks/run-on-iggy.md").Block(o.t, "user create")
+	o.run(strings.Replace(recipe, "docker exec iggy", "kubectl exec iggy --", 1))
 }

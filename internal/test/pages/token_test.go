@@ -18,13 +18,13 @@ import (
 	"github.com/iggykafka/gateway/internal/test/repository"
 )
 
-func TestIggyTokenIsReplacedOnlyByANewOne(t *testing.T) {
+func TestOlderIggysTokenIsReplacedOnlyByANewOne(t *testing.T) {
 	for _, tool := range []string{"sh", "curl", "jq"} {
 		if _, err := exec.LookPath(tool); err != nil {
 			t.Skip(err)
 		}
 	}
-	blocks := pagetest.Read(t, repository.Path("docs/tasks/run-on-iggy.md")).Blocks()
+	blocks := pagetest.Read(t, repository.Path("docs/reference/older-iggy.md")).Blocks()
 	at := slices.IndexFunc(blocks, func(block string) bool { return strings.Contains(block, "/users/login") })
 	require.NotEqual(t, -1, at)
 

@@ -2,7 +2,7 @@ apiVersion: v1
 kind: Pod
 metadata: {name: iggy, labels: {app: iggy}}
 spec:
-  enableServiceLinks: false # Iggy refuses unknown IGGY_ variables
+  enableServiceLinks: false # they would be IGGY_ variables
   terminationGracePeriodSeconds: 1
   containers:
     - name: iggy
@@ -11,14 +11,10 @@ spec:
       env:
         - {name: IGGY_ROOT_PASSWORD, value: secret}
         - {name: IGGY_NODE_ADVERTISED_ADDRESS, value: iggy}
-        - {name: IGGY_HTTP_ENABLED, value: "true"} # to create a token
       securityContext: {seccompProfile: {type: Unconfined}, capabilities: {add: [SYS_NICE, IPC_LOCK]}}
       resources: {requests: {cpu: 100m}}
       startupProbe: {tcpSocket: {port: 8090}, periodSeconds: 2, failureThreshold: 150}
       volumeMounts: [{name: tls, mountPath: /etc/iggy}, {name: data, mountPath: /app/local_data}]
-    - name: shell
-      image: busybox:1.37
-      command: [sleep, 1d]
   volumes:
     - {name: tls, secret: {secretName: iggy-tls}}
     - {name: data, emptyDir: {}}
