@@ -119,7 +119,7 @@ func TestGatewayClockIsAhead(t *testing.T) {
 // An operator corrects the server's clock while the gateway runs.
 func TestServerClockIsCorrected(t *testing.T) {
 	t.Parallel()
-	for _, version := range []iggytest.Version{iggytest.V08, iggytest.V09} {
+	for _, version := range []iggytest.Version{iggytest.V08, iggytest.V09, iggytest.V010} {
 		for _, skew := range []time.Duration{-2 * time.Hour, 2 * time.Hour} {
 			server := iggytest.StandIn(t, iggytest.At(version), iggytest.Skew(skew))
 			b := newBox(t, server)

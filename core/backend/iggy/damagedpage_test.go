@@ -13,7 +13,7 @@ import (
 
 // damageBase returns a partition whose base cannot be read at the offsets 2 to 5, after a consumer has tried 4.
 func damageBase(t *testing.T) (b *box, p backend.Partition, repair func()) {
-	server := iggytest.StandIn(t, iggytest.At(iggytest.V09))
+	server := iggytest.StandIn(t, iggytest.At(iggytest.ClusterVersion()))
 	b = newBox(t, server)
 	p = b.createRewritten("t", "batch")
 	keys := []string{"a", "b", "c", "d", "e", "f", "g", "h"}

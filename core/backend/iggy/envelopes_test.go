@@ -15,7 +15,7 @@ import (
 
 func TestEnvelopesAreCountedAndNamed(t *testing.T) {
 	t.Parallel()
-	b := newBox(t, iggytest.StandIn(t, iggytest.At(iggytest.V09)))
+	b := newBox(t, iggytest.StandIn(t, iggytest.At(iggytest.ClusterVersion())))
 	plain, wrapped := b.create("plain"), b.create("wrapped")
 	b.insistOn(plain, recordtest.Values("a"))
 	batch := by(1, 0, "fits", "empty key", "long key")

@@ -19,7 +19,7 @@ import (
 // Iggy's cleaner must leave a mirror alone, so the gateway frees the space of what the source has deleted.
 func TestDiskSpaceOfAMirror(t *testing.T) {
 	t.Parallel()
-	iggytest.EachOf(t, []iggytest.Version{iggytest.V09}, func(t *testing.T, start iggytest.Start) {
+	iggytest.EachOf(t, []iggytest.Version{iggytest.ClusterVersion()}, func(t *testing.T, start iggytest.Start) {
 		const source, step, batches = "cluster/topic", 1000, 50
 		b := newBox(t, start(t, iggytest.NoFsync()))
 		b.store.opts.keepBytes = 1

@@ -15,7 +15,7 @@ import (
 
 // A connection begins its next commit as soon as the last one is queued.
 func TestQueuedCommitsKeepTheirOrder(t *testing.T) {
-	b := newBox09(t)
+	b := newDefaultBox(t)
 	p := b.create("t")
 	require.True(t, backend.ConcurrencyOf(b.store).Commits)
 	pipeline := func(group string, offsets ...int64) map[backend.Partition]backend.CommittedOffset {
@@ -45,7 +45,7 @@ func TestQueuedCommitsKeepTheirOrder(t *testing.T) {
 
 // A transaction's offsets were admitted without its completion, and must be stored even if both do not fit one write.
 func TestAttachedEntryThatDoesNotFitIsLeftToTheCaller(t *testing.T) {
-	b := newBox09(t)
+	b := newDefaultBox(t)
 	p := b.create("t")
 	entry := &storage.AttachedEntry{Kind: "kind", Name: "name", Value: make([]byte, journal.MaxCommit)}
 	require.NoError(t, b.store.CommitOffsets(storage.WithAttachedEntry(t.Context(), entry), "g", []backend.Commit{{Partition: p}}))

@@ -17,10 +17,10 @@ import (
 	"github.com/iggykafka/gateway/core/topicconfig"
 )
 
-// eachRelease runs a test on Iggy 0.9.0.
-func eachRelease(t *testing.T, test func(t *testing.T, b *box, server iggytest.CorruptibleServer)) {
+// eachCorruptible runs a test with a store that has no cache, on the given versions of Iggy.
+func eachCorruptible(t *testing.T, test func(t *testing.T, b *box, server iggytest.CorruptibleServer), versions ...iggytest.Version) {
 	t.Parallel()
-	iggytest.EachOf(t, []iggytest.Version{iggytest.V09}, func(t *testing.T, start iggytest.Start) {
+	iggytest.EachOf(t, versions, func(t *testing.T, start iggytest.Start) {
 		server := start(t)
 		token := iggytest.Token(t, server)
 		test(t, newBox(t, server, func(c *Config) { c.CacheBytes, c.Token = 0, token }), server.(iggytest.CorruptibleServer))
@@ -36,7 +36,7 @@ func (b *box) crashServer() {
 }
 
 func TestReadersWaitForAFailedRead(t *testing.T) {
-	eachRelease(t, func(t *testing.T, b *box, server iggytest.CorruptibleServer) {
+	eachCorruptible(t, func(t *testing.T, b *box, server iggytest.CorruptibleServer) {
 		p := backend.Partition{Topic: b.makeTopic(1).ID}
 		values := []string{"first value", "middle value", "last value"}
 		for i, value := range values {
@@ -63,11 +63,11 @@ func TestReadersWaitForAFailedRead(t *testing.T) {
 			require.Equal(t, values, b.readValues(p))
 			require.Zero(t, b.store.logs.Skipped())
 		}
-	})
+	}, iggytest.V09, iggytest.V010)
 }
 
 func TestStartWaitsForAFailedReadOfTheJournal(t *testing.T) {
-	eachRelease(t, func(t *testing.T, b *box, server iggytest.CorruptibleServer) {
+	eachCorruptible(t, func(t *testing.T, b *box, server iggytest.CorruptibleServer) {
 		p := backend.Partition{Topic: b.makeTopic(1).ID}
 		commit := func(s *Store, offset int64, metadata string) {
 			require.NoError(t, s.CommitOffsets(t.Context(), "g", []backend.Commit{{Partition: p, CommittedOffset: backend.CommittedOffset{Offset: offset, Metadata: metadata}}}))
@@ -99,11 +99,11 @@ func TestStartWaitsForAFailedReadOfTheJournal(t *testing.T) {
 		commit(s, 3, "")
 		b.reopen()
 		requireCommitted(3)
-	})
+	}, iggytest.V09, iggytest.V010)
 }
 
-func TestOffsetGapsOfTheRelease(t *testing.T) {
-	eachRelease(t, func(t *testing.T, b *box, server iggytest.CorruptibleServer) {
+func TestOffsetGapsOfIggy09(t *testing.T) {
+	eachCorruptible(t, func(t *testing.T, b *box, server iggytest.CorruptibleServer) {
 		p := backend.Partition{Topic: b.makeTopic(1).ID}
 		b.insistOn(p, by(1, 0, "first value"))
 		b.insistOn(p, by(1, 1, "before the gap"))
@@ -130,7 +130,7 @@ func TestOffsetGapsOfTheRelease(t *testing.T) {
 		repair()
 		require.Equal(t, []string{"first value", "before the gap", "after the gap"}, b.readValues(p))
 		require.Zero(t, b.store.logs.Skipped())
-	})
+	}, iggytest.V09)
 }
 
 // durabilities returns the durability of each topic of a stream.
@@ -146,7 +146,7 @@ func (b *box) durabilities(stream string) map[string]driver.Durability {
 }
 
 func TestJournalFollowsTheDurability(t *testing.T) {
-	eachRelease(t, func(t *testing.T, b *box, _ iggytest.CorruptibleServer) {
+	eachCorruptible(t, func(t *testing.T, b *box, _ iggytest.CorruptibleServer) {
 		id := b.create("written").Topic
 		b.cfg.Durability = durabilityFsync
 		b.reopen()
@@ -156,10 +156,10 @@ func TestJournalFollowsTheDurability(t *testing.T) {
 		b.crashServer()
 		_, err := b.store.TopicByID(t.Context(), id)
 		require.NoError(t, err)
-	})
+	}, iggytest.V09)
 }
 
-func TestReleasedClusterPersists(t *testing.T) {
+func TestClusterOfIggy09Persists(t *testing.T) {
 	t.Parallel()
 	c := iggytest.FakeClusterAt(t, iggytest.V09)
 	// Without the cluster's nodes in front, topics get the options that release 0.2.0 gave them.

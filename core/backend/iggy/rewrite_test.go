@@ -26,13 +26,16 @@ import (
 	"github.com/iggykafka/gateway/internal/test/txntest"
 )
 
-// eachRewritten runs a test in both formats, on the given versions of Iggy or else on 0.9.
+// eachRewritten runs a test in both formats, on the given versions of Iggy or else on the default one.
 func eachRewritten(t *testing.T, test func(t *testing.T, b *box, format string), versions ...iggytest.Version) {
 	t.Parallel()
+	if versions == nil {
+		versions = []iggytest.Version{iggytest.ClusterVersion()}
+	}
 	for _, format := range []string{"batch", "record"} {
 		t.Run(format, func(t *testing.T) {
 			t.Parallel()
-			iggytest.EachOf(t, append(versions, iggytest.V09), func(t *testing.T, start iggytest.Start) {
+			iggytest.EachOf(t, versions, func(t *testing.T, start iggytest.Start) {
 				test(t, newBox(t, start(t, iggytest.NoFsync())), format)
 			})
 		})
@@ -202,7 +205,7 @@ func TestRewritesChangeNothingThatClientsSee(t *testing.T) {
 
 func TestDeletedValueIsErasedFromAQuietTopic(t *testing.T) {
 	t.Parallel()
-	server := iggytest.StandIn(t, iggytest.At(iggytest.V09))
+	server := iggytest.StandIn(t, iggytest.At(iggytest.ClusterVersion()))
 	b := newBox(t, server)
 	p := b.createRewritten("t", "batch", "delete.retention.ms", "0", "message.timestamp.type", "LogAppendTime", "compression.type", "uncompressed")
 	b.put(p, []byte("harmless"), "other")
@@ -413,7 +416,7 @@ func TestReadersOutlastRewrites(t *testing.T) {
 
 func TestMirrorIsRewritten(t *testing.T) {
 	t.Parallel()
-	iggytest.EachOf(t, []iggytest.Version{iggytest.V09}, func(t *testing.T, start iggytest.Start) {
+	iggytest.EachOf(t, []iggytest.Version{iggytest.ClusterVersion()}, func(t *testing.T, start iggytest.Start) {
 		const source = "cluster/topic"
 		b := newBox(t, start(t, iggytest.NoFsync()))
 		p := b.createRewritten("t", "batch", mirror.SourceConfig, source)

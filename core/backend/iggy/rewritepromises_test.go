@@ -236,7 +236,7 @@ func TestLargeBaseHasFewSegments(t *testing.T) {
 
 func TestDoctorCountsOpenFiles(t *testing.T) {
 	t.Parallel()
-	b := newBox(t, iggytest.StandIn(t, iggytest.At(iggytest.V09)))
+	b := newBox(t, iggytest.StandIn(t, iggytest.At(iggytest.ClusterVersion())))
 	require.Empty(t, b.advice("open_files"))
 	b.makeTopic(250)
 	require.NotEmpty(t, b.advice("open_files"))

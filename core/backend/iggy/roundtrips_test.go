@@ -87,7 +87,7 @@ func (c countedSends) SendOn(ctx context.Context, connection uint64, t driver.To
 
 func TestRoundTrips(t *testing.T) {
 	t.Parallel()
-	iggytest.EachOf(t, []iggytest.Version{iggytest.V08, iggytest.V09}, func(t *testing.T, start iggytest.Start) {
+	iggytest.EachOf(t, []iggytest.Version{iggytest.V08, iggytest.V09, iggytest.V010}, func(t *testing.T, start iggytest.Start) {
 		ctx, trips := t.Context(), &roundTrips{}
 		configs, err := topicconfig.NewCatalog(nil)
 		require.NoError(t, err)

@@ -16,13 +16,13 @@ import (
 	"github.com/iggykafka/gateway/internal/test/wiretest"
 )
 
-func newBox09(t *testing.T, opts ...iggytest.Option) *box {
+func newDefaultBox(t *testing.T, opts ...iggytest.Option) *box {
 	t.Parallel()
-	return newBox(t, iggytest.StandIn(t, append(opts, iggytest.At(iggytest.V09))...), func(c *Config) { c.Durability = DefaultConfig().Durability })
+	return newBox(t, iggytest.StandIn(t, append(opts, iggytest.At(iggytest.ClusterVersion()))...), func(c *Config) { c.Durability = DefaultConfig().Durability })
 }
 
 func TestNativeTopicIsUnsavedUnlessTheOperatorConsents(t *testing.T) {
-	b := newBox09(t)
+	b := newDefaultBox(t)
 	own := b.cached(b.create("own"))
 	require.Equal(t, driver.DurabilitySynced, own.Durability)
 	require.Empty(t, own.Info.Unsaved)
@@ -54,12 +54,12 @@ func TestSendIsFlushedOnIggy08(t *testing.T) {
 }
 
 func TestOnlyAGatewayBehindAProxyFences(t *testing.T) {
-	t.Run("direct", func(t *testing.T) { require.Equal(t, journal.Untimed, newBox09(t).store.leaseMode()) })
-	t.Run("proxied", func(t *testing.T) { require.Equal(t, journal.Timed, newBox09(t, iggytest.Proxied()).store.leaseMode()) })
+	t.Run("direct", func(t *testing.T) { require.Equal(t, journal.Untimed, newDefaultBox(t).store.leaseMode()) })
+	t.Run("proxied", func(t *testing.T) { require.Equal(t, journal.Timed, newDefaultBox(t, iggytest.Proxied()).store.leaseMode()) })
 }
 
 func TestPartitionsOfANativeClientKeepTheSizeLimit(t *testing.T) {
-	b := newBox09(t)
+	b := newDefaultBox(t)
 	p := b.create("orders", "retention.bytes", "134217728")
 	before := b.cached(p).Retention.MaxSize
 	native := iggytest.NewNative(b.server, nil)
@@ -70,7 +70,7 @@ func TestPartitionsOfANativeClientKeepTheSizeLimit(t *testing.T) {
 }
 
 func TestCompactedTopicWithASizeLimitIsRewritten(t *testing.T) {
-	b := newBox09(t)
+	b := newDefaultBox(t)
 	limited := b.cached(b.create("limited", "cleanup.policy", "compact,delete", "retention.bytes", "8388608", topicconfig.Format, topicconfig.FormatRecord))
 	require.Equal(t, "true", limited.Info.Overrides[topicconfig.Rewrite])
 	require.False(t, limited.Info.Config.BatchFormat)
@@ -79,7 +79,7 @@ func TestCompactedTopicWithASizeLimitIsRewritten(t *testing.T) {
 }
 
 func TestProducerBeforeTheTailSurvivesARestart(t *testing.T) {
-	b := newBox09(t)
+	b := newDefaultBox(t)
 	p := b.create("orders")
 	payment := recordtest.Values("payment").At(time.Now().UnixMilli()).From(7, 0, 0)
 	first := b.produce(p, payment)

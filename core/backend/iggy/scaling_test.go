@@ -97,7 +97,7 @@ type wideTopic struct {
 
 func newWideTopic(t *testing.T, partitions int32, overrides map[string]string) *wideTopic {
 	network := simnet.New(1, 50*time.Microsecond, 0)
-	server := iggytest.StandIn(t, iggytest.At(iggytest.V09), iggytest.On(network.Process(netip.MustParseAddr("10.0.0.1"))))
+	server := iggytest.StandIn(t, iggytest.At(iggytest.ClusterVersion()), iggytest.On(network.Process(netip.MustParseAddr("10.0.0.1"))))
 	w := &wideTopic{box: &box{TB: t, server: server, cfg: configFor(server)}, gateway: network.Process(netip.MustParseAddr("10.0.0.2"))}
 	t.Cleanup(w.close)
 	w.restart()

@@ -77,7 +77,7 @@ func TestLateWriteToARecreatedTopic(t *testing.T) {
 // lease released, long before the former owner's next renewal.
 func TestOwnerWhoseClaimIsLostAcknowledgesNothing(t *testing.T) {
 	t.Parallel()
-	server := iggytest.StandIn(t, iggytest.At(iggytest.V09))
+	server := iggytest.StandIn(t, iggytest.At(iggytest.ClusterVersion()))
 	former := newBox(t, server, withStandby)
 	defer former.drop()
 	log := driver.Topic{Stream: former.cfg.InternalStream, Name: "state-1"}

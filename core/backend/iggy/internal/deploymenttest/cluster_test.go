@@ -65,7 +65,7 @@ var endlessLease = configure(func(c *app.Config) { c.Iggy.LeaseTime = time.Hour 
 var shortLease = configure(func(c *app.Config) { c.Iggy.LeaseTime = 4 * time.Second })
 
 func newCluster(t *testing.T, options ...option) *cluster {
-	spec := sim.Spec{Mode: sim.Active, Iggy: iggytest.V09, Configure: func(c *app.Config) {
+	spec := sim.Spec{Mode: sim.Active, Iggy: iggytest.ClusterVersion(), Configure: func(c *app.Config) {
 		c.Iggy.LeaseTime, c.Iggy.Connections = lease, driver.Connections{Send: 2, Poll: 2, Admin: 1}
 		c.ScaleOut.Listen = ":9645" // a restarted gateway has the same address
 	}}

@@ -103,7 +103,7 @@ func TestGatewaysShareStartupTopics(t *testing.T) {
 
 // A gateway that is not the controller creates a topic in the deployment's format too.
 func TestFormatOfStartupTopics(t *testing.T) {
-	eachOf(t, []iggytest.Version{iggytest.V09}, func(t *testing.T, c *cluster) {
+	eachOf(t, []iggytest.Version{iggytest.ClusterVersion()}, func(t *testing.T, c *cluster) {
 		c.add()
 		member := c.prepare()
 		member.Config.StartupTopics = app.StartupTopics{"batch": {}, "record": {Configs: []string{"iggy.format=record"}}}

@@ -162,7 +162,7 @@ func eachSlowness(t *testing.T, mode sim.Mode, test func(*testing.T, *cluster, s
 	}{
 		"writes of 1.3 s": {slowWrites, 1300 * time.Millisecond}, "writes of 2 s": {slowWrites, 2 * time.Second}, "responses of 1 s": {slowResponses, time.Second},
 	} {
-		for _, version := range []iggytest.Version{iggytest.V08, iggytest.V09} {
+		for _, version := range []iggytest.Version{iggytest.V08, iggytest.ClusterVersion()} {
 			t.Run(fmt.Sprintf("%s/%s/%s", name, mode, version), func(t *testing.T) {
 				simulate(t, func(t *testing.T, c *cluster) { test(t, c, slow.apply, slow.delay) }, append(options, inMode(mode), on(version))...)
 			})
@@ -189,7 +189,7 @@ func TestCommitsContinueWhileTheJournalIsCompacted(t *testing.T) {
 	eachSlowness(t, sim.Single, func(t *testing.T, c *cluster, slow slowness, delay time.Duration) {
 		commitDuringCompaction(t, c, sim.Single, slow, delay)
 	}, compactEarly)
-	for _, version := range []iggytest.Version{iggytest.V08, iggytest.V09} {
+	for _, version := range []iggytest.Version{iggytest.V08, iggytest.ClusterVersion()} {
 		t.Run("active/"+string(version), func(t *testing.T) {
 			simulate(t, func(t *testing.T, c *cluster) { commitDuringCompaction(t, c, sim.Active, slowResponses, time.Second) },
 				compactEarly, inMode(sim.Active), on(version))
@@ -313,7 +313,7 @@ func TestMembersOutlastASlowTakeover(t *testing.T) {
 		version iggytest.Version
 		acls    bool // the members also have to keep reading the journal
 	}{
-		"writes": {slowWrites, 2 * time.Second, iggytest.V09, true}, "responses": {slowResponses, time.Second, iggytest.V09, true},
+		"writes": {slowWrites, 2 * time.Second, iggytest.ClusterVersion(), true}, "responses": {slowResponses, time.Second, iggytest.ClusterVersion(), true},
 		"responses of 0.8": {slowResponses, time.Second, iggytest.V08, false},
 	} {
 		phases := map[string]time.Duration{name + "/early": 0, name + "/midway": 700 * time.Millisecond, name + "/late": 1400 * time.Millisecond}
@@ -351,7 +351,7 @@ func TestShortResetRevokesNobody(t *testing.T) {
 		server  option
 		longest time.Duration
 	}{
-		"0.8": {on(iggytest.V08), 5 * time.Second}, "0.9": {on(iggytest.V09), 5 * time.Second},
+		"0.8": {on(iggytest.V08), 5 * time.Second}, "0.9": {on(iggytest.V09), 5 * time.Second}, "0.10": {on(iggytest.V010), 5 * time.Second},
 		"without a list of clients": {func(s *sim.Spec) { s.Cluster = true }, time.Second},
 	} {
 		t.Run(name, func(t *testing.T) {
