@@ -22,7 +22,7 @@ import (
 
 const noDeadline = "9223372036854775807"
 
-// timedTopic is a rewritten topic on a fake Iggy 0.9, in a synctest bubble.
+// timedTopic is a rewritten topic on a fake Iggy, in a synctest bubble.
 type timedTopic struct {
 	*wideTopic
 	iggy    *iggytest.Standin
@@ -137,12 +137,8 @@ func TestStoredMeasurementIsVoidAfterALoss(t *testing.T) {
 		require.Equal(r, r.part(r.p).Cleanup().Measured.End, recall().Sample.End)
 
 		r.close()
-		r.iggy.PowerFail(func(_, topic string, recent int) int {
-			if topic == "state" {
-				return recent
-			}
-			return 0
-		})
+		r.iggy.Stop()
+		require.NoError(r, r.iggy.Lose(r.cfg.Stream, "state", 0, 1))
 		r.iggy.Start()
 		r.restartGateway()
 		_, err := r.store.AcceptLoss(r.Context(), r.p, "test")

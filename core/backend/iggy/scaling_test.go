@@ -86,7 +86,7 @@ func (d *meteredDriver) Poll(ctx context.Context, t driver.Topic, partition uint
 	return polled, err
 }
 
-// wideTopic is a store with the topic "t" and perhaps others, on a fake Iggy 0.9 in the same bubble.
+// wideTopic is a store with the topic "t" and perhaps others, on a fake Iggy in the same bubble.
 type wideTopic struct {
 	*box
 	gateway *simnet.Process

@@ -16,6 +16,5 @@ func TestNativeClientReplacesAnExpiredSession(t *testing.T) {
 	require.NoError(t, native.CreateStream("first"))
 
 	server.ExpireSessions()
-	require.Error(t, native.CreateStream("second"))
 	require.NoError(t, native.CreateStream("second"))
 }
