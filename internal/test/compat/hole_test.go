@@ -30,9 +30,7 @@ func recordHoles(t *testing.T, p program, fixture string) {
 		c.produce(format, 0, recordtest.Values("before"), recordtest.Values("damaged "+format, strings.Repeat(".", 1<<20)), recordtest.Values("after"))
 	}
 	s.stop(t)
-	for _, format := range holeFormats {
-		server.Corrupt("damaged " + format)
-	}
+	repairs := damageBatches(server)
 	s = p.serve(t, flags...)
 	c = connect(t, s.address())
 	for _, format := range holeFormats {
@@ -45,13 +43,35 @@ func recordHoles(t *testing.T, p program, fixture string) {
 		}, timeout, 100*time.Millisecond)
 	}
 	s.stop(t)
+	if refusesDamageAtStart(server) {
+		for _, repair := range repairs {
+			repair()
+		}
+	}
 	zipServer(t, fixture, server)
 	writeFile(t, filepath.Join(fixture, expectedFile), describeHoles(t, p, fixture))
 }
 
+// refusesDamageAtStart is true for a server that refuses a whole partition if its start finds a recent batch damaged.
+// The fixture of such a server has sound batches, which the test damages after the start.
+func refusesDamageAtStart(server iggytest.Server) bool {
+	return iggytest.VersionOf(server) == iggytest.V010
+}
+
+func damageBatches(server iggytest.Server) (repairs []func()) {
+	for _, format := range holeFormats {
+		repairs = append(repairs, server.(iggytest.CorruptibleServer).Corrupt("damaged "+format))
+	}
+	return repairs
+}
+
 // describeHoles appends to a copy of the fixture, and reads across the holes.
 func describeHoles(t *testing.T, p program, fixture string) string {
-	o := &observer{client: connect(t, p.serve(t, iggyFlags(openReal(t, fixture))...).address())}
+	server := openReal(t, fixture)
+	if refusesDamageAtStart(server) {
+		damageBatches(server)
+	}
+	o := &observer{client: connect(t, p.serve(t, iggyFlags(server)...).address())}
 	for _, format := range holeFormats {
 		o.produce(format, 0, recordtest.Values("appended"))
 		for _, r := range o.fetch(format, 0, 0) {
