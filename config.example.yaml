@@ -234,8 +234,8 @@ storage:
 
 iggy:
   # The host:port of the Iggy server's TCP listener (default 127.0.0.1:8090).
-  # For an Iggy 0.9 cluster, list several nodes, separated by commas. The
-  # gateway discovers the others.
+  # For an Iggy cluster, list several nodes, separated by commas. The gateway
+  # discovers the others.
   address: "127.0.0.1:8090"
 
   # The Iggy user that the gateway authenticates as (default iggy, the root user

@@ -31,6 +31,7 @@
 //	internal/logend      the state machine for the end of a log: whether it is confirmed, doubted or lost
 //	internal/logstart    the rules for the start of a log: when segments may go, and whether too many have
 //	internal/retention   retention, by moving the log start offset; cleanup.go runs it
+//	internal/journal     a replayable key-value log in Iggy, which one gateway owns at a time
 //	internal/metastore   offsets, groups, ids and entries, in the journal
 //	internal/pairs       the content of the journal, or of a member's cache of it, in memory
 //	internal/batchcache  recently produced or read batches
@@ -47,16 +48,15 @@
 //	internal/member      a gateway's lease and its cache of the journal, among several active ones
 //	internal/control     the controller's leases and assignments; protocol has the calls and records
 //
-//	client    the exported facade of the driver for Iggy 0.8
 //	message   converts records and batches to messages and back, without I/O
-//	journal   a replayable key-value log in Iggy, which one gateway owns at a time
 //	iggytest  fake and real servers for tests
 //
 // Tests also use internal/faketest, which has fakes in memory. Those of several gateways are in
 // internal/deploymenttest.
 //
-// The drivers v08 and vsr describe the faults of their servers. Package iggytest checks those descriptions
-// against real servers.
+// The driver vsr serves Iggy 0.10 and 0.9, and v08 serves 0.8. Each describes the faults of its servers, and package
+// iggytest checks those descriptions against real ones. Files whose names begin with v08 or v09 are only for those
+// older servers.
 //
 // # Several active gateways
 //
@@ -99,8 +99,7 @@
 //   - Without iggy.sole_writer, the first send to a partition that has been idle for a second polls the log's end
 //     first. That is not needed if the topic has consumers. If many partitions need that poll, one request for the
 //     topic's statistics replaces it.
-//   - On 0.9 and later, the first send to a partition is read back whenever the server may have restarted since the
-//     last such check, or since the gateway created the topic.
+//   - On 0.8, a partition's first send on each connection is read back.
 //   - The second send to a new partition polls the first message, because the log's end does not show whether a log has
 //     lost its only message.
 //
@@ -111,14 +110,14 @@
 // listener uses TLS or a plugin has to see them.
 //
 // A range that is not cached is polled and rebuilt once, as batches of at most 128 KiB before compression, and
-// other readers of it wait for that. The gateway reads ahead of a sequential consumer: one fetch's worth on 0.8,
-// and up to 4 MiB on 0.9. With iggy.cache_bytes below 8 MiB, it does not. Rebuilt batches are compressed at the
+// other readers of it wait for that. The gateway reads ahead of a sequential consumer: up to 4 MiB, or one
+// fetch's worth on 0.8. With iggy.cache_bytes below 8 MiB, it does not. Rebuilt batches are compressed at the
 // fastest level, unless that would not make them smaller. Records without a codec header
 // are sent uncompressed.
 //
-// A poll is limited only by a count of messages, and not by bytes. Package stored lowers the count before messages that
-// it knows to be large, and after a timeout. Large messages that it does not know of, such as a native client's in the
-// middle of a log, can still cause one huge response.
+// On 0.10, a poll returns at most 8 MiB, or one larger message. Older servers limit only the count of messages. Package
+// stored lowers that before messages that it knows to be large, and after a timeout. There, large messages that it does
+// not know of, such as a native client's in the middle of a log, can still cause one huge response.
 //
 // # Finding native writes
 //
@@ -148,7 +147,7 @@
 //
 // # Purges
 //
-// A native client can "purge" a topic, which empties its logs and starts their offsets at 0 again. After an operator
+// Before Iggy 0.10, a native client can "purge" a topic, which empties its logs and starts their offsets at 0 again. After an operator
 // has accepted a purge, the partition has no log start, hidden offsets or transactions. Committed offsets stay, so
 // groups whose clients do not check leader epochs have to be reset. A rewritten partition keeps its base, because a
 // purge looks like a power failure.
@@ -166,9 +165,9 @@
 //
 // # Failed reads
 //
-// After an I/O error or a wrong checksum, Iggy 0.9 returns the messages before the fault, or none, and no
-// error. The gateway therefore accepts an offset gap only when the server returns a later message. After a
-// restart, 0.9.0-edge.5 can fail to read the rest of that segment too. A run of such messages is a hole.
+// After an I/O error or a wrong checksum, Iggy can return the messages before the fault, or none, and no
+// error. The gateway therefore accepts an offset gap only when the server returns a later message. A run of
+// messages that the server fails to read is a hole.
 // Searches for offsets, times and producers go around it, and so does retention. Consumers, compaction, the
 // transaction index and a timestamp lookup whose result may lie in it wait. The journal has the holes, and the
 // gateway checks them every five seconds.
@@ -186,7 +185,7 @@
 // confirms the lease with a write if the server may have restarted, and so have lost it.
 //
 // Iggy's list of clients is only a hint for standbys, because it proves no death. Server 0.8 unlists a client
-// that misses heartbeats, a cluster node lists only its own, and a live gateway can reconnect. Server 0.9 omits
+// that misses heartbeats, a cluster node lists only its own, and a live gateway can reconnect. Later servers omit
 // the clients of a busy shard, which the gateway notices only if the list is slow or lacks one of its own
 // connections.
 //

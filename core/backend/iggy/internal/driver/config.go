@@ -17,7 +17,7 @@ const MaxName = 255
 // are about connections.
 type Config struct {
 	// Address is the host:port of the Iggy server's TCP listener (default
-	// 127.0.0.1:8090). For an Iggy 0.9 cluster, list several nodes, separated by commas.
+	// 127.0.0.1:8090). For an Iggy cluster, list several nodes, separated by commas.
 	// The gateway discovers the others.
 	Address string `config:"address"`
 	// Username is the Iggy user that the gateway authenticates as (default iggy, the

@@ -7,7 +7,6 @@ package inspect
 
 import (
 	"context"
-	"fmt"
 	"net"
 	"net/netip"
 	"slices"
@@ -62,7 +61,7 @@ func (i Inspector) CheckServer(ctx context.Context) {
 	stats, err := i.Server.Stats(ctx)
 	switch {
 	case driver.Code(err) == ierror.UnauthorizedCode:
-		i.warn("the user may not read server information, so the gateway has to wait longer for the outcome of a request after a lost connection, and cannot rule out that a proxy delivers it late; give it the permission read_servers",
+		i.warn("the user may not read server information, so a crashed gateway is replaced only after its whole lease, and a server before 0.10 may execute a lost request late; give it the permission read_servers",
 			zap.String("user", i.Client.Username))
 	case err == nil && !slices.Contains(tested, stats.IggyServerVersion):
 		i.warn("the gateway has not been run against this version of Iggy; check it with doctor --self-test, and read docs/reference/tested.md before you rely on it",
@@ -70,22 +69,7 @@ func (i Inspector) CheckServer(ctx context.Context) {
 	}
 }
 
-// usualFileLimit is the soft limit on open files that most systems give a process.
-const usualFileLimit = 1024
 
-// CheckOpenFiles says how many files the server needs at its next start, if that is near the usual limit.
-// At a start, the server opens two files for each segment, although it may have been running with far fewer.
-// The server does not report its actual limit.
-func (i Inspector) CheckOpenFiles(ctx context.Context) {
-	stats, err := i.Server.Stats(ctx) // CheckServer reports a missing permission
-	if err != nil || i.Server.Capabilities().Segments == nil {
-		return
-	}
-	if files := 2*(int64(stats.SegmentsCount)+int64(stats.PartitionsCount)) + int64(stats.ClientsCount); files > usualFileLimit*3/4 {
-		i.note("Iggy needs many open files, and does not start again if its limit is lower; the usual limit is 1,024, so raise it with ulimit -n, LimitNOFILE or Docker's --ulimit nofile",
-			zap.String("open_files", fmt.Sprint("about ", files)))
-	}
-}
 
 // CheckUsers checks the permission to read users and their permissions.
 func (i Inspector) CheckUsers(ctx context.Context) {

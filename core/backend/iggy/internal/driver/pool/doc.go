@@ -35,8 +35,8 @@
 // # Timeouts
 //
 // A request is abandoned after iggy.request_timeout, plus 40 ms for each partition that it or a concurrent
-// request creates or deletes. Each login gets twice the time of the previous one, up to 30 s. Without
-// read_servers, the gateway waits a fixed second after a lost connection before it checks a request's outcome.
+// request creates or deletes. Each login gets twice the time of the previous one, up to 30 s. Before Iggy
+// 0.10, a gateway without read_servers waits a fixed second after a lost connection before it checks a request's outcome.
 //
 // A large record on a slow link does not need a higher iggy.request_timeout, because the timeout starts again after
 // every 128 KiB. The gateway cannot see how long a send spends in buffers and proxies, so a send also gets 4 s for

@@ -1,5 +1,6 @@
-// Package vsr is the driver for Iggy's Viewstamped Replication (VSR) protocol: version 0.11 of
-// Iggy 0.9, and 0.12.2 of Iggy 0.10. It also supports the prereleases of 0.9.0, whose topic options differ.
+// Package vsr is the driver for Iggy 0.10, which speaks version 0.12.2 of Iggy's Viewstamped Replication (VSR)
+// protocol. It also serves Iggy 0.9. What only that server needs is in the files whose names begin with v09, and v09.go
+// lists its differences. A reader of the path for 0.10 can skip them.
 //
 // The layers, from the bottom:
 //
@@ -7,9 +8,9 @@
 //   - codec: request and response bodies, in each server's dialect.
 //   - node: the connections and sessions of one server.
 //   - cluster: the nodes and their metadata leader.
-//   - This package: the driver's methods. Driver.exchange chooses the node for a request.
-//     barrier.go and leader.go guard against the stale reads of a cluster, and v09_revoke.go against late
-//     writes. version.go has what the two servers do differently.
+//   - This package: the driver's methods. exchange.go sends a request and interprets its response, and routes.go finds
+//     a partition's primary. v010.go has what 0.10 does differently from 0.9. barrier.go and leader.go guard against
+//     the stale reads of a cluster.
 //
 // # Terms
 //
@@ -19,65 +20,45 @@
 // that node has applied all earlier writes. A "shard" is a thread of a server, with its own connections and
 // partitions. Package driver defines "unanswered" and "settle".
 //
-// # Server versions
+// # Sessions
 //
-// Requests to 0.9 (protocol 0.11) are compared byte for byte with those of the Python client apache-iggy 0.9.0,
-// and those to 0.10 (protocol 0.12.2) with Apache's crate (codec/testdata/golden). What only the 0.9.0 release
-// or 0.10 has follows their documentation, and is tested on the fakes of package iggytest. Iggy 0.10 differs as
-// follows:
+// A session outlives its connection, and a new connection continues it. The driver logs out after a password check and
+// when it stops. Pings succeed without a session, so idle connections send GetMe instead.
 //
-//   - Sessions: A new connection continues its session. The gateway logs out after a password check and when it
-//     stops. Pings succeed without a session, so idle connections send GetMe.
-//   - Acknowledgements: A write counts only if the response proves its commit, and names the expected
-//     partition. Any other response gives a retriable error.
-//   - A send without a response: It is fenced before it is repeated, even on a single server. The gateway does
-//     not rely on Iggy's deduplication.
-//   - A topic change without a final result: The gateway repeats the same bytes in the same session, and Iggy
-//     executes them once. Every deletion needs that, because its first response is error 57. So does a change
-//     on 0.9 that arrives during another commit. A deletion of segments is never repeated.
-//   - A recreated topic: Requests for the old topic never reach the new one.
-//   - Reads: Only waiting polls have a byte limit.
+// Iggy holds at most 8,192 sessions, so each gateway checks at most one correct, uncached password a second, after a
+// burst of 1,000. With many users, gateways or partitions, raise sasl.iggy.cache_time or use SCRAM.
 //
-// # Operating these versions
+// # Writes
 //
-// A server after 0.10 works only if it still accepts protocol 0.12.2. doctor --self-test writes about 5 MiB to
-// a stream named kafka-gateway-self-test-*, which stays if doctor is killed or loses the server.
+//   - A write counts only if the response proves its commit, and names the expected incarnation of the partition. So
+//     requests for a deleted topic never reach a new one of that name.
+//   - driver.EffectOf says what each error code proves. A code that it does not list leaves a send unanswered.
+//   - An unanswered send may be stored later, even on a single server. The caller fences it before it sends the messages
+//     again. The driver does not rely on Iggy's deduplication.
+//   - A change without a final result is repeated with the same bytes in the same session, and Iggy executes it once.
+//     Every deletion needs that, because its first response is error 57. A deletion of segments is never repeated.
+//   - Every topic that the gateway creates gets durability=persisted, because Iggy recovers no other messages after a
+//     crash. Native clients have to set that for their own topics.
 //
-// Iggy 0.10 holds at most 8,192 sessions, so there each gateway checks at most one correct, uncached password a
-// second, after a burst of 1,000. With many users, gateways or partitions, raise sasl.iggy.cache_time or use
-// SCRAM.
+// # Reads
 //
-// For iggy.durability write, a topic gets the option messages_required_to_save=1. For fsync, and always on
-// 0.10, it also gets durability=persisted, or enforce_fsync=true on a prerelease. Native clients have to set
-// these for their own topics. On a cluster, the gateway sets durability=persisted whenever the server offers
-// it.
+// A poll for several messages returns at most driver.MaxPollBytes, or one larger message. A poll for one message
+// cannot report a failed read, and is empty then; empty.go tells that from an empty log. Waiting polls report the
+// messages of native clients (watch.go).
 //
-// # Stale reads
+// A single server shows every write that it has acknowledged. On a cluster, any node answers reads of the metadata from
+// what it has applied so far, and a primary may have been replaced without knowing. There, the driver trusts a read only
+// as follows:
 //
-// On a cluster, any node answers reads from what it has applied so far, and a primary may have been replaced
-// without knowing. The gateway therefore trusts a read only as follows:
+//   - First use of a partition, and journal replay: A barrier comes first. It stores an external offset for the
+//     consumer group kafka-gateway-barrier, which the driver creates on each topic. That also works in an empty
+//     partition, and does not hold back retention.
+//   - A poll: It must reach the highest offset that the driver knows. Otherwise the driver sends a barrier and polls
+//     again. A log that is still too short has lost records.
+//   - A missing topic or user, a changed list of topics, or a password: It is read from a node that has just committed a
+//     change. That change deletes a personal access token named kafka-gateway-barrier, which must not exist.
 //
-//   - First use of a partition, and journal replay: A barrier comes first: a write that a quorum commits, after
-//     which the primary shows all earlier writes.
-//   - A poll: It must reach the highest offset that the gateway knows. Otherwise the gateway sends a barrier
-//     and polls again.
-//   - The only message of a partition, on Iggy 0.9: A node can serve a log's first message before it is committed,
-//     but its statistics count only committed messages. So those of the polled node must count the message.
-//   - An empty partition, on Iggy 0.9: It has no barrier, so all nodes must report it empty. A lost node stops
-//     counting after four times iggy.request_timeout, if enough are left for an election.
-//   - A missing topic or user, a changed list of topics, or a password: It is read from a node that has just
-//     committed a metadata write.
-//
-// On Iggy 0.9, a partition's barrier stores and deletes an offset for the Iggy consumer kafka-gateway-barrier.
-// On Iggy 0.10, it stores an external offset for a consumer group of that name, which the gateway creates on
-// each topic. That also works in an empty partition, and does not hold back retention. The metadata write
-// deletes a personal access token of that name, which must not exist.
-//
-// If the gateway is killed during a barrier on 0.9, that consumer offset holds back the partition's retention until
-// the next start. A log that is still too short after a barrier has lost records. A response that repeats an offset
-// is rejected.
-//
-// # Operating a cluster
+// # Clusters
 //
 // The number of nodes that must be reachable depends on the size of the cluster:
 //
@@ -91,31 +72,24 @@
 // (advertised_address or ip in its cluster.nodes). Startup, password checks and doctor need a quorum. Without
 // one, and during an election, clients get retriable errors. The iggy_cluster_* metrics show the nodes.
 //
-// CreateTopics accepts a replication factor up to the number of nodes. Iggy 0.9 stores every topic on all nodes
-// anyway. On 0.10 the factor counts, cannot be changed, and defaults to all nodes. In a response to Kafka's
-// Metadata request, a partition's list of replicas names the gateway once on 0.9, and on 0.10 once for each node that
+// CreateTopics accepts a replication factor up to the number of nodes, which is also the default. It cannot be changed.
+// In a response to Kafka's Metadata request, a partition's list of replicas names the gateway once for each node that
 // stores the topic.
 //
-// # Faults of a cluster of 0.9.0-edge.5
+// # Adding a server release
 //
-// Besides those in the manual, a cluster of the prerelease 0.9.0-edge.5 has these faults:
+// Iggy accepts only the protocol versions within its range, patch level included. If a release still accepts 0.12.2,
+// only the last two steps are needed.
 //
-//   - Iggy does not report how far a node is behind. A second failure before it has caught up can stop a
-//     partition's writes even after the failed node is back, with partition repair stalled in Iggy's log.
-//   - If the leader fails while only one other node has the last metadata write, which may be a login or a
-//     logout, the other two can stop accepting logins and topic changes. Iggy then logs dropping out-of-order
-//     prepare.
-//   - A restarted node can refuse logins for over a minute, or exit with interior WAL corruption. The gateway
-//     uses the others.
-//
-// # Other faults of 0.9.0-edge.5
-//
-//   - Behind a partly written batch, it acknowledges messages that nobody can read. The gateway reads back each
-//     partition's first send after a reconnection.
-//   - A new topic reuses a deleted one's ID, and briefly returns its messages. The gateway waits for new
-//     partitions, and native clients should wait a few seconds.
-//   - It keeps the files of a deleted topic if it stops too soon; see v09_leftovers.go. While the gateway clears
-//     them, Iggy logs two rejected consumer offsets for each partition.
-//   - A login does not tell an inactive user from a wrong password, so the gateway audits a wrong password.
-//   - The released Python client cannot create topics. The gateway can create them instead.
+//  1. Add a codec.Dialect, and teach codec.DialectOf, node.ProtocolOf, driver.Protocol and driver.UnsupportedError its
+//     range. Check its layouts against Apache's crate (codec/testdata/golden).
+//  2. Add a version (version.go) in a file that is named after the release. Code above the driver learns of a difference
+//     only through driver.Capabilities.
+//  3. In the server's source, find every error that it can return for the driver's requests, and add the new ones to
+//     driver/codes.go.
+//  4. Give the files that only the older release still needs its version as a prefix.
+//  5. Add the release to package iggytest, whose tests compare the fake with the real server, and run make test-iggy.
+//     doctor --self-test checks a server too. It writes about 5 MiB to a stream named kafka-gateway-self-test-*, which
+//     stays if doctor is killed or loses the server.
+//  6. Add it to Capabilities.TestedVersions, and record the gateway's data on it (internal/test/compat).
 package vsr

@@ -18,7 +18,7 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/vsr/node"
 )
 
-// Driver is a driver.Driver for Iggy 0.9 or 0.10, as a single server or a cluster.
+// Driver is a driver.Driver for Iggy 0.10 or 0.9, as a single server or a cluster.
 type Driver struct {
 	cfg            driver.Config
 	dialect        codec.Dialect
@@ -47,7 +47,7 @@ type Driver struct {
 
 var _ driver.Driver = (*Driver)(nil)
 
-// New creates a driver for Iggy 0.9 or 0.10, and registers its metrics. It does not connect.
+// New creates a driver for Iggy 0.10 or 0.9, and registers its metrics. It does not connect.
 func New(cfg driver.Config, opts driver.Options) (*Driver, error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, err

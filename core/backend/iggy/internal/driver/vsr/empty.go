@@ -11,12 +11,12 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/vsr/codec"
 )
 
-// A poll response cannot carry a read error. An overloaded server responds as for a log
+// The response to a plain poll cannot carry a read error. An overloaded server responds as for a log
 // that never had a message. After a disk error it responds with the true current offset
 // and no messages. Believing either would lose or duplicate records, so the driver checks
 // such responses against the partition's statistics.
 //
-// An offset gap never explains an empty response. The offsets that the 0.9.0 release skips
+// An offset gap never explains an empty response. The offsets that a server skips
 // after a crash lie between two messages, and a poll into them returns the later one.
 
 // covers reports whether a poll must return a message if a log holds one at its current offset.

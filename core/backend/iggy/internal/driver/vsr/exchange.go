@@ -21,7 +21,7 @@ import (
 
 // This file sends a request to the node that can serve it, and translates the response into the errors of package
 // driver. The main question is whether a failed write may have had an effect: if so, it is unanswered (see settle.go),
-// and must not go to another node. With server 0.10, routes.go chooses the node for a partition's requests.
+// and must not go to another node. routes.go chooses the node for a partition's requests.
 
 // partition names a partition. The zero value stands for the server's metadata, which has
 // its own consensus group.

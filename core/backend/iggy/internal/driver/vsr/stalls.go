@@ -11,14 +11,9 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
 )
 
-// A partition of a cluster can stop committing while all nodes respond. In 0.9.0-edge.5, the primary
-// passes a write to the next node, which passes it on. A node that returns after being cut off drops
-// the write, and forces an election. The backups then adopt the write's number without its data, and
-// drop every retransmission as out of order.
-//
-// No client can foresee that election or start another one, so an operator has to restart the
-// partition's primary. That need not be the metadata leader, and Iggy does not name it. The driver can,
-// because only the primary accepts writes.
+// A partition of a cluster can stop committing while all nodes respond, as after an election that a returning node has
+// forced. No client can start another election, so an operator has to restart the partition's primary. That need not be
+// the metadata leader. The driver can name it, because only the primary accepts writes.
 
 const (
 	// stallLogInterval is the least time between two log lines about one node.

@@ -14,8 +14,8 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/vsr/node"
 )
 
-// The manual of server 0.10 does not say what a node reports about a partition that it does not
-// store. The driver assumes that the statistics may be zero there.
+// A topic of server 0.10 can be stored on only some nodes of a cluster. The statistics of a partition may be zero at a
+// node that does not store it.
 
 // onSomeNodes reports whether a node may lack some of a topic's partitions.
 func (d *Driver) onSomeNodes(t codec.Topic) bool {

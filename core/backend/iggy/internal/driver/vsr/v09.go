@@ -14,7 +14,8 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/logstart"
 )
 
-// server09 is the version for Iggy 0.9. It differs from 0.10 as follows:
+// server09 is the version for Iggy 0.9, with protocol 0.11. Its requests are compared byte for byte with those of the
+// Python client apache-iggy 0.9.0. It differs from 0.10 as follows:
 //
 //   - It has no request for a partition's primary, so the driver offers requests to each node in turn.
 //   - A session ends with its connection, so a lost write cannot be repeated. The driver makes sure that it can no longer
@@ -22,9 +23,13 @@ import (
 //   - Requests name no incarnation. A new topic reuses a deleted one's ID, and briefly returns its messages
 //     (v09_recreate.go). It can also inherit that topic's files (v09_leftovers.go).
 //   - An empty partition has no barrier, so all nodes of a cluster must report it empty (v09_barrier.go).
-//   - A cluster stores every topic on all nodes.
+//   - A cluster stores every topic on all nodes, and Kafka clients see one replica.
 //   - A login does not tell an inactive user from a wrong password, so the gateway audits a wrong password.
 //   - Only a count limits a poll.
+//   - For iggy.durability write, a single server's topic gets only messages_required_to_save=1 (options.go).
+//
+// The prerelease 0.9.0-edge.5 has the same protocol. The driver can still open the data that gateways stored there, and
+// so knows its option enforce_fsync. It has no remedy for that server's own faults.
 type server09 struct {
 	*Driver
 	staging *staging      // for creations under a temporary name
