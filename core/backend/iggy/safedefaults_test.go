@@ -18,7 +18,7 @@ import (
 
 func newDefaultBox(t *testing.T, opts ...iggytest.Option) *box {
 	t.Parallel()
-	return newBox(t, iggytest.StandIn(t, append(opts, iggytest.At(iggytest.ClusterVersion()))...), func(c *Config) { c.Durability = DefaultConfig().Durability })
+	return newBox(t, iggytest.StandIn(t, append([]iggytest.Option{iggytest.At(iggytest.ClusterVersion())}, opts...)...), func(c *Config) { c.Durability = DefaultConfig().Durability })
 }
 
 func TestNativeTopicIsUnsavedUnlessTheOperatorConsents(t *testing.T) {
@@ -53,9 +53,11 @@ func TestSendIsFlushedOnIggy08(t *testing.T) {
 	require.NoError(t, (<-appended).Err)
 }
 
+// On Iggy 0.10, every gateway fences.
 func TestOnlyAGatewayBehindAProxyFences(t *testing.T) {
-	t.Run("direct", func(t *testing.T) { require.Equal(t, journal.Untimed, newDefaultBox(t).store.leaseMode()) })
-	t.Run("proxied", func(t *testing.T) { require.Equal(t, journal.Timed, newDefaultBox(t, iggytest.Proxied()).store.leaseMode()) })
+	at := iggytest.At(iggytest.V09)
+	t.Run("direct", func(t *testing.T) { require.Equal(t, journal.Untimed, newDefaultBox(t, at).store.leaseMode()) })
+	t.Run("proxied", func(t *testing.T) { require.Equal(t, journal.Timed, newDefaultBox(t, at, iggytest.Proxied()).store.leaseMode()) })
 }
 
 func TestPartitionsOfANativeClientKeepTheSizeLimit(t *testing.T) {

@@ -16,14 +16,47 @@
 // Files and names with 09 or 010 hold what those servers add or change. The fake of 0.10 builds on that of 0.9, and
 // that one on the fake of 0.8.
 //
-// # Server behavior that the fake reproduces
+// The agree_*_test.go files of package iggytest run the same assertions against the fake and the real server. So do
+// the tests of the drivers, with which the fake shares no code.
 //
-// The agree_*_test.go files of package iggytest run the same assertions against the fake and the real server.
-// For server 0.9, so do the tests of its driver. The fake of the 0.9 prerelease hangs on a full disk, and after
-// a restart cannot read past the remains of that write. After StallRemovals, the fake of 0.9 keeps the files of
-// deleted topics across its next stop, gives them to the next topic with the same IDs, and then discards that
-// topic's log at a start. InterruptDeletion does the same to a real server. LimitDisk gives the fake a small
-// disk.
+// # Server 0.10
+//
+//   - Sessions outlive connections and restarts. They end with a logout, with the user's deactivation or deletion, or
+//     silently after 36 s without a request. Ended ones count against the limit of 8,192 until every partition has
+//     retired them.
+//   - A repeated write gets the first result. A partition keeps only a session's last receipt, and an older request
+//     number gets status 85. A deletion takes effect at once, but its first response is status 57.
+//   - A persisted topic keeps its messages and receipts across a kill, and skips no offsets. Any other topic loses its
+//     receipts and its sends since the last Stop, and a single server then skips 65,536 offsets. From the start after
+//     that, the last of those is the current offset.
+//   - A waiting poll that starts at a corrupt batch gets status 4011. A plain poll is empty.
+//   - A user can have grants only on existing streams and topics, and loses them at their deletion.
+//   - A write to a full disk ends the server. FillDisk and LimitDisk cause that.
+//   - In a cluster, each partition has its own members, primary and elections. A node that is cut off keeps its old
+//     view, serves stale reads and never responds to writes.
+//
+// The fake is stricter than the server, so that a client which works with it has a margin:
+//
+//   - A wrong header, batch or poll limit is dropped or gets status 3, although the server accepts some. A failed test
+//     logs the broken rules.
+//   - The metadata log keeps a session's last five receipts. The server keeps up to 32 while it runs.
+//   - A new primary hides the last 100 ms of its predecessor's writes until it commits one itself.
+//   - A node hides topics that are less than 100 ms old, unless the request demands that metadata position.
+//   - Option values must have their canonical kind. Iggy also parses text.
+//
+// Its consumer groups have no members, and only name external offsets. It has no metadata change feed. A stream reports
+// whether it has a key, but nothing is encrypted. A new partition is ready at once, while the server refuses requests
+// for it with status 58 for a moment. The faults of 0.10.0 at its start, such as a lost checkpoint, are not imitated.
+//
+// # Server 0.9
+//
+// A repeated send is confirmed without an offset. After a kill, a single server skips 65,536 offsets in every topic. A
+// cluster skips none, and keeps only persisted topics whole when all nodes are killed. A write to a full disk hangs the
+// server. After StallRemovals, the fake keeps the files of deleted topics across its next stop, gives them to the next
+// topic with the same IDs, and then discards that topic's log at a start. iggytest.InterruptDeletion does the same to a
+// real server.
+//
+// # Server 0.8
 //
 // The fake of server 0.8 reproduces these quirks:
 //
@@ -49,7 +82,7 @@
 //   - A graceful shutdown sends status 8 to idle clients.
 //   - A server without clustering describes a single-node cluster.
 //
-// # Differences from the real server
+// # Other differences from the real servers
 //
 //   - A full disk affects only segments, not indexes or the state log. Polls of the messages behind a failed
 //     send always return nothing; Iggy rejects them once the segment has grown.
@@ -58,6 +91,7 @@
 //   - Before server 0.10, there are no consumer groups. With server 0.8, consumer offsets are stored only by
 //     polls with auto-commit.
 //   - With server 0.8, every partition reports one segment. Nothing expires automatically.
-//   - Server 0.9 deletes segments and purges topics after it has responded, and the fake before.
+//   - Servers 0.9 and 0.10 delete segments after they have responded, and the fake before. So it is with the purges of
+//     server 0.9.
 //   - A malformed unauthenticated request is rejected as unauthenticated. Iggy rejects it as malformed.
 package standintest

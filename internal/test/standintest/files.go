@@ -98,6 +98,9 @@ func (d *disk) reopen() {
 		f.orphans[at] = p
 	}
 	for p := range d.partitions {
+		if d.options.Build.is010() {
+			p.resume()
+		}
 		if len(p.foreign) > 0 {
 			f.quarantined = slices.Concat(f.quarantined, p.foreign, p.messages)
 			*p = partition{created: p.created, segments: make([]segment, 1), offsets: p.offsets, torn: p.torn}

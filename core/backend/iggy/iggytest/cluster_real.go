@@ -59,9 +59,6 @@ func RealCluster(t testing.TB, opts ...Option) Cluster {
 		n.Start()
 	}
 	cluster.AwaitHealthy()
-	// The last node to connect has missed the first logins, and drops all later writes until the cluster is
-	// idle. If a test stopped the leader before that, the prerelease would never commit again.
-	time.Sleep(CatchUpTime)
 	return cluster
 }
 

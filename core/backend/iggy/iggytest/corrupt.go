@@ -7,7 +7,7 @@ import (
 	"path/filepath"
 )
 
-// CorruptibleServer is a server 0.9 whose stored messages a test can damage.
+// CorruptibleServer is a server 0.9 or 0.10 whose stored messages a test can damage.
 type CorruptibleServer interface {
 	Server
 	// Corrupt changes one stored byte of a message that contains a text, until repair is

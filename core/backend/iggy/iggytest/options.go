@@ -44,15 +44,15 @@ func Shards(n int) Option {
 	return func(o *options) { o.shards = strconv.Itoa(n) }
 }
 
-// NoFsync makes the server leave data in the page cache, where it survives kill -9. With server 0.9, that is an
-// option of each topic instead.
+// NoFsync makes the server leave data in the page cache, where it survives kill -9. With later servers than 0.8,
+// that is an option of each topic instead.
 func NoFsync() Option {
 	return func(o *options) { o.noFsync = true }
 }
 
 // Retention makes a real server apply retention quickly: it has segments of 1 MiB, and its cleaner runs every 200 ms.
-// The fake accepts size limits from 1 MiB on, but deletes nothing by itself. With server 0.9, the segment size
-// applies to the topics that are created through SDKAddress.
+// The fake accepts size limits from 1 MiB on, but deletes nothing by itself. With later servers than 0.8, the segment
+// size applies to the topics that are created through SDKAddress.
 func Retention() Option {
 	return func(o *options) {
 		o.segment = 1 << 20
@@ -66,7 +66,7 @@ func TLS(certFile, keyFile string) Option {
 }
 
 // Lossy makes the server buffer messages before it saves them, as Iggy does by default, so that a kill loses some.
-// The fake loses the last n messages of every partition, and a real server an unspecified number. A real server 0.9
+// The fake loses the last n messages of every partition, and a real server an unspecified number. A real server after 0.8
 // loses only messages of topics that are created through SDKAddress.
 func Lossy(n int) Option {
 	return func(o *options) { o.lose, o.lossy = n, true }
