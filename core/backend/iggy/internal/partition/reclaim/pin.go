@@ -60,7 +60,7 @@ func (s *Segments) store(ctx context.Context, valid func() bool) error {
 	})
 }
 
-// replicas asks the nodes of a cluster for their pins. first is true if the partition has just got its first pin. The
+// replicas asks the nodes of a cluster for their pins. first is true if this leader has just stored its first pin. The
 // nodes that respond then get some time to apply it.
 func (s *Segments) replicas(ctx context.Context, first bool) ([]logstart.Replica, error) {
 	for checks := 1; ; checks++ {

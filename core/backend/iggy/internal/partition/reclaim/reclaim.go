@@ -138,7 +138,7 @@ func (s *Segments) Delete(ctx context.Context, sample cleaner.Sample, valid func
 	if now, err := s.probe(ctx); err != nil || now.End < sample.End {
 		return cmp.Or(err, cleaner.ErrStale)
 	}
-	firstPin := !s.pin().Pinned
+	firstPin := !s.pin().Pinned || s.pinnedAt == 0 // the partition's first, or this leader's
 	if err := s.raise(ctx, sample.End, valid); err != nil {
 		return err
 	}
