@@ -39,15 +39,36 @@ func (s *oneSyncStore) CommitOffsets(ctx context.Context, group string, commits 
 	return err
 }
 
-// copyingBackend lists the offsets that have been stored. It has no lock.
-type copyingBackend struct {
-	backend.Backend
-	stored *[]int64
+// arrivals lists the offsets of commits in the order in which they have reached a plugin.
+type arrivals struct {
+	mu      sync.Mutex
+	offsets []int64
 }
 
-func (b copyingBackend) CommitOffsets(ctx context.Context, group string, commits []backend.Commit) error {
-	defer func() { *b.stored = append(*b.stored, commits[0].Offset) }()
-	return b.Backend.CommitOffsets(ctx, group, commits)
+func (a *arrivals) add(offset int64) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.offsets = append(a.offsets, offset)
+}
+
+// twiceLockingBackend holds a read lock while it passes a commit on, and takes the write lock afterwards. Its first
+// commit can therefore return only after all later ones in flight have come back from the store.
+type twiceLockingBackend struct {
+	backend.Backend
+	mu      sync.RWMutex
+	arrived *arrivals
+	stored  int
+}
+
+func (b *twiceLockingBackend) CommitOffsets(ctx context.Context, group string, commits []backend.Commit) error {
+	b.arrived.add(commits[0].Offset)
+	b.mu.RLock()
+	err := b.Backend.CommitOffsets(ctx, group, commits)
+	b.mu.RUnlock()
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.stored++
+	return err
 }
 
 func TestCommitsShareASyncBehindPluginsThatHaveNotOptedIn(t *testing.T) {
@@ -62,11 +83,14 @@ func TestCommitsShareASyncBehindPluginsThatHaveNotOptedIn(t *testing.T) {
 		}}}
 	}
 	type response = *kmsg.OffsetCommitResponse
-	var sent, inDecorator, inMiddleware []int64
+	var sent []int64
+	var inDecorator, inMiddleware arrivals
 	addr := gatewaytest.Start(t, gatewaytest.Config(func(c *app.Config) { c.Storage.Backend = "own" }), plugin.New("p", own,
-		plugin.BackendDecorator(func(next backend.Backend) backend.Backend { return copyingBackend{next, &inDecorator} }),
+		plugin.BackendDecorator(func(next backend.Backend) backend.Backend {
+			return &twiceLockingBackend{Backend: next, arrived: &inDecorator}
+		}),
 		plugin.Around(func(ctx context.Context, _ handler.Call, req *kmsg.OffsetCommitRequest, next plugin.Next[response]) (response, error) {
-			defer func() { inMiddleware = append(inMiddleware, req.Topics[0].Partitions[0].Offset) }()
+			inMiddleware.add(req.Topics[0].Partitions[0].Offset)
 			return next(ctx)
 		})))
 	createTopics(t, addr, "t")
@@ -95,6 +119,6 @@ func TestCommitsShareASyncBehindPluginsThatHaveNotOptedIn(t *testing.T) {
 		require.NoError(t, resp.ReadFrom(body))
 		require.Zero(t, resp.Topics[0].Partitions[0].ErrorCode)
 	}
-	require.Equal(t, sent, inDecorator)
-	require.Equal(t, sent, inMiddleware)
+	require.Equal(t, sent, inDecorator.offsets)
+	require.Equal(t, sent, inMiddleware.offsets)
 }
