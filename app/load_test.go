@@ -1,14 +1,20 @@
 package app
 
 import (
+	"cmp"
+	"maps"
 	"os"
 	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/iggykafka/gateway"
+	"github.com/iggykafka/gateway/internal/configs/config"
 )
 
 // write puts text into a file of its own and returns the path.
@@ -40,13 +46,41 @@ func TestDefaultsAreValid(t *testing.T) {
 	require.Empty(t, l.origin)
 }
 
-func TestExampleFileIsTheDefaults(t *testing.T) {
+func TestExampleFileSetsNothing(t *testing.T) {
 	t.Parallel()
 	l, err := load("../config.example.yaml", nil, nil, gateway.Plugins())
 	require.NoError(t, err)
 	require.Equal(t, DefaultConfig(), l.Config)
-	for _, k := range l.keyTree().Keys() {
-		require.Equal(t, "file ../config.example.yaml", l.origin[k.Name], k.Name)
+	require.Empty(t, l.origin)
+}
+
+func TestExampleFileWithOneKeyActsLikeThatKeyAlone(t *testing.T) {
+	t.Parallel()
+	example := execute("config", "--example").out
+	// outcomeOf returns the configuration, the keys that count as set, and whether the gateway would start.
+	outcomeOf := func(text string) []any {
+		l, err := load(write(t, text), nil, nil)
+		if err != nil {
+			return nil
+		}
+		return []any{l.Config, slices.Sorted(maps.Keys(l.origin)), l.checkOpenListeners(nil) == nil}
+	}
+	changed := map[string]string{"dev": "true", "listen": "10.0.0.1:9092", "sasl.mechanisms": "PLAIN", "storage.backend": "memory"}
+	from := 0
+	for _, k := range defaults().keyTree().Reference() {
+		path := strings.Split(k.Name, ".")
+		name, indent := path[len(path)-1], strings.Repeat("  ", len(path)-1)
+		at := regexp.MustCompile(`(?m)^` + indent + "# " + name + `: (.*)\n($|\z)`).FindStringSubmatchIndex(example[from:])
+		require.NotNil(t, at, k.Name)
+		before, value, after := example[:from+at[0]], example[from+at[2]:from+at[3]], example[from+at[3]:]
+		from += at[3]
+		if slices.Contains(path, config.AnyName) {
+			continue
+		}
+		value = cmp.Or(changed[k.Name], value)
+		alone := outcomeOf(k.Name + ": " + value)
+		require.NotNil(t, alone, k.Name)
+		require.Equal(t, alone, outcomeOf(before+indent+name+": "+value+after), k.Name)
 	}
 }
 

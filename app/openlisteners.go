@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/iggykafka/gateway/core/server"
 )
@@ -32,17 +33,30 @@ func (l loaded) checkOmittedProtocol(listener server.NamedListener, kafka kafkaS
 	if l.TLS.Certificate == "" { // SASL_SSL would not start
 		secure = server.SASLPlaintext
 	}
-	switch {
+	switch changed := l.changedSASLKey(); {
 	case l.SASL.Users.UsersFile != "", l.SASL.OAuthBearer.JWKS != "", slices.ContainsFunc(l.Server.All(), l.authenticatesClients):
 	case l.hasUnusedClientCA(listener):
 		reason, secure = "client_ca is set", "SSL"
 	case kafka.asksForLogin != "":
 		reason = kafka.asksForLogin + ", which the gateway ignores, asks for authentication"
+	case changed != "":
+		reason = changed + " is set"
 	default:
 		return nil
 	}
 	return fmt.Errorf(`%[1]s: is not set, so clients of %[2]s need no password, although %[3]s; `+
 		`set "%[1]s: %[4]s", or "%[1]s: PLAINTEXT" to leave that listener open`, listener.Section+"protocol", listener.Listen, reason, secure)
+}
+
+// changedSASLKey returns the first key of the section sasl that differs from its default, or "".
+func (l loaded) changedSASLKey() string {
+	defaults := defaultValues()
+	for _, k := range l.keyTree().Keys() {
+		if strings.HasPrefix(k.Name, "sasl.") && k.String() != defaults[k.Name] {
+			return k.Name
+		}
+	}
+	return ""
 }
 
 // checkClientAuth reports an SSL listener that has a CA for clients, but no client_auth.

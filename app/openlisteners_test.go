@@ -38,6 +38,13 @@ func TestHalfSecuredListenerIsRefused(t *testing.T) {
 		oauth:                        `"protocol: PLAINTEXT"`,
 		oauth + "protocol=PLAINTEXT": "",
 
+		"sasl.mechanisms=PLAIN":                                     "although sasl.mechanisms is set",
+		"sasl.max_reauth=7h":                                        "although sasl.max_reauth is set",
+		"sasl.mechanisms=PLAIN protocol=PLAINTEXT":                  "",
+		"sasl.mechanisms=PLAIN listen=127.0.0.1:9092":               "",
+		"sasl.iggy.timeout=" + defaultValues()["sasl.iggy.timeout"]: "",
+		"dev=true": "",
+
 		ca:                                       `"protocol: SSL"`,
 		ca + "protocol=SSL":                      `"tls.client_auth: required"`,
 		ca + "protocol=SSL tls.client_auth=none": "",

@@ -33,7 +33,7 @@ func (l loaded) otherBackendSettings() (findings doctor.Report) {
 	for _, k := range l.keyTree().Keys() {
 		origin, hasOrigin := l.origin[k.Name]
 		isSet := hasOrigin && origin != devOrigin // the user cannot remove a default of --dev
-		// A copy of config.example.yaml sets every key, including storage.backend. So if the
+		// A file may list every key, as the copies of an older config.example.yaml do. So if the
 		// backend was chosen explicitly, keys that have their default value cause no warning.
 		copiedDefault := explicit && k.String() == defaults[k.Name]
 		other, ignored := l.backendOf(k.Name)

@@ -72,7 +72,7 @@ func TestPluginSettingsAreDocumented(t *testing.T) {
 	require.Contains(t, help.out, "  --plugins.registry.timeout DURATION\n        How long to wait (default 5s).\n")
 	require.Contains(t, help.out, "  --plugins.registry.rules.NAME.topics LIST\n")
 	_, example := runRegistry(t, nil, "config", "--example")
-	require.Contains(t, example.out, "    # How long to wait (default 5s).\n    timeout: 5s\n")
+	require.Contains(t, example.out, "    # How long to wait (default 5s).\n    # timeout: 5s\n")
 	require.NotContains(t, help.out+example.out, "builtin")
 
 	got, run := runRegistry(t, nil, "apis", "--config", write(t, example.out))

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -87,6 +88,9 @@ func TestExampleReadsBack(t *testing.T) {
 		var file bytes.Buffer
 		WriteExample(&file, treeOf(&want).Reference())
 		got, problems := loadFile(t, file.String())
+		require.Empty(t, problems, file.String())
+		require.Zero(t, got, "every key is commented out")
+		got, problems = loadFile(t, regexp.MustCompile(`(?m)^# (\w+: )`).ReplaceAllString(file.String(), "$1"))
 		require.Empty(t, problems, file.String())
 		require.Equal(t, want, got)
 	}

@@ -38,8 +38,9 @@ func WriteReference(w io.Writer, keys []Key) {
 	}
 }
 
-// WriteExample writes a YAML file that sets every key to its current value. Map entries
-// named AnyName and the secrets of plugins are commented out.
+// WriteExample writes a YAML file that shows every key with its current value, except for the secrets of plugins. All keys
+// are commented out, so that a copy sets only those that its owner chooses. The sections are not, except for map entries
+// named AnyName, because a section without keys has no effect.
 func WriteExample(w io.Writer, keys []Key) {
 	previous := ""
 	for _, k := range keys {
@@ -61,11 +62,11 @@ func WriteExample(w io.Writer, keys []Key) {
 		for _, line := range wrap(k.description(), 78-len(indent(depth))) {
 			fmt.Fprintf(w, "%s# %s\n", indent(depth), line)
 		}
+		value := k.yaml()
 		if k.Secret && k.OfPlugin() {
-			fmt.Fprintf(w, "%s# %s: \"\"\n", indent(depth), path[depth])
-		} else {
-			fmt.Fprintf(w, "%s%s: %s\n", indent(depth), path[depth], k.yaml())
+			value = `""`
 		}
+		fmt.Fprintf(w, "%s# %s: %s\n", strings.Repeat("  ", depth), path[depth], value)
 	}
 }
 
