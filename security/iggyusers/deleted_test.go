@@ -19,6 +19,7 @@ func TestSessionsEndOnlyIfTheirUserStaysDeleted(t *testing.T) {
 		revoked bool
 	}{
 		"deleted":             {func(*fake) {}, true},
+		"created as inactive": {func(f *fake) { f.passwords["alice"], f.inactive = "secret", map[string]bool{"alice": true} }, true},
 		"created again":       {func(f *fake) { f.passwords["alice"] = "new" }, false},
 		"Iggy is unreachable": {func(f *fake) { f.err = backend.ErrUnavailable }, false},
 	} {
@@ -41,4 +42,16 @@ func TestSessionsEndOnlyIfTheirUserStaysDeleted(t *testing.T) {
 			require.False(t, bob(), name)
 		})
 	}
+}
+
+func TestADeactivatedUserLosesItsSessions(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		server, p := open(t, func(*Config) {})
+		require.NoError(t, p.Verify(t.Context(), security.Requester{}, "alice", "secret"))
+		revoked := revocation.Watch(p, "alice")
+		server.set(func() { server.inactive["alice"] = true })
+		time.Sleep(pollInterval + revocation.Grace + time.Second)
+		require.True(t, revoked())
+		require.ErrorIs(t, p.Verify(t.Context(), security.Requester{}, "alice", "secret"), plain.ErrWrong)
+	})
 }

@@ -19,9 +19,9 @@
 // cached, so a new password works at once. The old password keeps working until the new one is used
 // or CacheTime has passed. A deleted or inactive user can likewise authenticate for up to CacheTime.
 //
-// After the first login, the server's users are listed every five seconds. The sessions of a user who is missing from
-// that list end 15 seconds later, unless the user is back by then or the list cannot be read. After a change of password
-// or a deactivation, open connections stay open; sasl.max_reauth limits for how long.
+// After the first login, the server's active users are listed every five seconds. The sessions of a user who is missing
+// from that list end 15 seconds later, unless the user is back by then or the list cannot be read. After a change of
+// password, open connections stay open; sasl.max_reauth limits for how long.
 //
 // When sasl.iggy.login_rate or sasl.iggy.max_logins is reached, eight more checks can wait, and further clients are
 // disconnected. Every rejection takes at least 250 ms, because Iggy's response time would reveal whether a user

@@ -38,12 +38,12 @@ const (
 	minRejectionTime = 250 * time.Millisecond
 )
 
-// Server checks passwords and lists users; *iggy.Store implements it. CheckPassword fails with
+// Server checks passwords and lists the active users; *iggy.Store implements it. CheckPassword fails with
 // iggy.ErrWrongPassword or iggy.ErrInactive. Any other error means that the
 // password could not be checked. Both methods return no later than when ctx is done.
 type Server interface {
 	CheckPassword(ctx context.Context, user, password string) error
-	UserNames(ctx context.Context) ([]string, error)
+	ActiveUserNames(ctx context.Context) ([]string, error)
 }
 
 // errBusy means that the limits on password checks are exhausted.
@@ -52,7 +52,7 @@ var errBusy = errors.New("too many password checks are waiting for the Iggy serv
 // Passwords implements plain.Passwords with the users of an Iggy server. It is
 // safe for concurrent use.
 type Passwords struct {
-	// Log gets a warning if deleted users cannot be noticed. Set it before the first login.
+	// Log gets a warning if deleted or deactivated users cannot be noticed. Set it before the first login.
 	Log *zap.Logger
 
 	server Server

@@ -61,10 +61,10 @@ func (f *fake) CheckPassword(ctx context.Context, user, password string) error {
 	return nil
 }
 
-func (f *fake) UserNames(context.Context) ([]string, error) {
+func (f *fake) ActiveUserNames(context.Context) ([]string, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	return slices.Collect(maps.Keys(f.passwords)), f.err
+	return slices.DeleteFunc(slices.Collect(maps.Keys(f.passwords)), func(user string) bool { return f.inactive[user] }), f.err
 }
 
 func (f *fake) set(change func()) {
