@@ -16,9 +16,9 @@ import (
 // This file measures ages. A group's age in a partition is the time since its first waiting record arrived, or 0 if none
 // waits. Transaction markers, aborted records and those beyond the last stable offset do not wait.
 //
-// A producer can give a record any timestamp, or none. So every measurement samples the partition's log end offset, and the
-// timestamp is clamped between the two samples around the record's arrival. Interpolating between samples would need no
-// read, but is wrong by hours after a burst that follows an idle period.
+// A producer can give a record any timestamp, or none. So every measurement samples the partition's log end offset, as appends
+// do (arrivals.go), and the timestamp is clamped between the two samples around the record's arrival. Interpolating between
+// samples would need no read, but is wrong by hours after a burst that follows an idle period.
 //
 // Reads are rare, because a search holds until its group moves beyond it. Each measurement has a budget for reads, and
 // spends it on the positions that have waited longest for a search.
@@ -73,6 +73,7 @@ func (p Position) from() int64 { return max(p.Offset, p.Start) }
 type Ages struct {
 	log       Log
 	searching *semaphore.Weighted
+	arrivals  arrivals
 
 	mu      sync.Mutex
 	history history
@@ -98,7 +99,7 @@ type progress struct {
 // NewAges returns an Ages for the partitions of a log. Call [Ages.Refresh] every few seconds.
 func NewAges(log Log) *Ages {
 	return &Ages{
-		log: log, searching: semaphore.NewWeighted(searchesAtOnce),
+		log: log, searching: semaphore.NewWeighted(searchesAtOnce), arrivals: arrivals{timelines: map[backend.Partition]timeline{}},
 		history: history{timelines: map[backend.Partition]timeline{}}, tracked: map[reader]progress{},
 	}
 }
@@ -107,6 +108,9 @@ func NewAges(log Log) *Ages {
 func (a *Ages) Refresh(ctx context.Context) {
 	now := time.Now()
 	topics, err := a.log.AllTopics(ctx)
+	if err == nil {
+		a.arrivals.keepOnly(topics, now)
+	}
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if err == nil {
@@ -122,6 +126,9 @@ type pending struct {
 	index int // among the measurement's positions
 	// current is set if the group has reached the end that the previous measurement saw.
 	current bool
+	// err is what has ended the search, and appended is when the record that it has found was appended.
+	err      error
+	appended bracket
 }
 
 // origin is what the result of a search depends on. Many groups can have the same, as abandoned ones have at the log's
@@ -138,29 +145,53 @@ func (a *Ages) Measure(ctx context.Context, effort Effort, positions []Position)
 		return ages
 	}
 	now := time.Now()
+	undated := a.recall(positions, ages, now)
+	a.searchAll(ctx, effort, undated, now)
+	a.lookUpAppends(ctx, undated)
+	for _, p := range undated {
+		ages[p.index] = a.conclude(p, now)
+	}
+	return ages
+}
+
+// searchAll searches for the first waiting record of each position, until the effort is spent.
+func (a *Ages) searchAll(ctx context.Context, effort Effort, positions []pending, now time.Time) {
 	left := budget{until: now.Add(effort.time), bytes: effort.bytes}
 	ctx, cancel := context.WithDeadline(ctx, left.until.Add(readTimeout))
 	defer cancel()
 	results := map[origin]search{}
-	for _, p := range a.recall(positions, ages, now) {
+	for i := range positions {
+		p := &positions[i]
 		from := origin{p.Partition, p.search.next, p.End}
 		result, searched := results[from]
-		var err error
 		switch {
 		case searched:
 			result.start = p.search.start
 			p.search, p.searched = result, now
 		case effort.readsRecent || !p.current:
-			err = a.search(ctx, &p, &left)
+			p.err = a.search(ctx, p, &left)
 		default:
-			err = errBudgetSpent
+			p.err = errBudgetSpent
 		}
-		if err == nil {
+		if p.err == nil {
 			results[from] = p.search
 		}
-		ages[p.index] = a.conclude(p, err, now)
 	}
-	return ages
+}
+
+// lookUpAppends sets pending.appended for the positions whose search has found a record.
+func (a *Ages) lookUpAppends(ctx context.Context, positions []pending) {
+	var found []*pending
+	var records []recordAt
+	for i := range positions {
+		if p := &positions[i]; p.err == nil && p.search.found {
+			found = append(found, p)
+			records = append(records, recordAt{p.Partition, p.search.next})
+		}
+	}
+	for i, b := range a.arrivals.brackets(ctx, records) {
+		found[i].appended = b
+	}
 }
 
 // recall samples the ends, and fills in the ages that need no search. It returns the other positions, in the order in
@@ -194,9 +225,9 @@ func (a *Ages) recall(positions []Position, ages []time.Duration, now time.Time)
 		case known.search.next == p.End:
 			ages[i] = 0
 		case a.history.timelines[p.Partition].reachedPreviousEnd(known.search.next, now):
-			current = append(current, pending{p, known, i, true})
+			current = append(current, pending{Position: p, progress: known, index: i, current: true})
 		default:
-			behind = append(behind, pending{p, known, i, false})
+			behind = append(behind, pending{Position: p, progress: known, index: i})
 		}
 	}
 	slices.SortStableFunc(behind, func(a, b pending) int { return a.searched.Compare(b.searched) })
@@ -231,20 +262,20 @@ func (a *Ages) search(ctx context.Context, p *pending, left *budget) error {
 	return p.search.run(ctx, a.log, p.Partition, p.End, left)
 }
 
-// conclude stores the result of a search that has ended with err, and returns the age.
-func (a *Ages) conclude(p pending, err error, now time.Time) time.Duration {
+// conclude stores the result of a search, and returns the age.
+func (a *Ages) conclude(p pending, now time.Time) time.Duration {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	period := a.history.bracket(p.Partition, p.search.next, now)
+	period := a.history.bracket(p.Partition, p.search.next, now).within(p.appended)
 	age := UnknownAge
 	switch {
-	case err == nil && p.search.found:
+	case p.err == nil && p.search.found:
 		p.arrival, p.foundAt = period.arrival(p.search.timestamp), p.search.next
 		age = p.arrival.age(now)
-	case err == nil:
+	case p.err == nil:
 		p.arrival = arrival{}
 		age = 0
-	case !errors.Is(err, errBudgetSpent):
+	case !errors.Is(p.err, errBudgetSpent):
 	case p.current:
 		age = 0
 	case !p.arrival.at.IsZero() && p.foundAt <= p.search.next: // a later record has not arrived before the last one found

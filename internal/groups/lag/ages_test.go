@@ -388,3 +388,27 @@ func TestGroupsAtOneOffsetShareASearch(t *testing.T) {
 		require.Equal(t, 4, f.reads, "each group keeps the result")
 	})
 }
+
+func TestRecordsAreDatedByTheirAppendWithoutAnyMeasurement(t *testing.T) {
+	run(t, "old timestamps", func(t *testing.T, f *fixture) {
+		f.produce()
+		f.restart()
+		p := backend.Partition{Topic: f.topic.ID}
+		var appended []time.Time
+		for _, pause := range []time.Duration{time.Minute, 3 * time.Hour, 10 * time.Second, 48 * time.Hour} {
+			time.Sleep(pause)
+			f.ages.Refresh(t.Context())
+			f.ages.arrivals.note(p, f.End)
+			f.produceAt(time.Now().Add(-72 * time.Hour).UnixMilli())
+			appended = append(appended, time.Now())
+		}
+		time.Sleep(time.Minute)
+		for i, at := range appended {
+			ages := f.ages.Measure(t.Context(), Interactive, []Position{{Group: "g", Partition: p, Offset: int64(i + 1), Bounds: f.Bounds}})
+			require.Equal(t, time.Since(at), ages[0])
+		}
+		f.topic.ID = uuid.UUID{2}
+		f.ages.Refresh(t.Context())
+		require.Empty(t, f.ages.arrivals.timelines, "the topic was deleted")
+	})
+}

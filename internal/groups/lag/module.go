@@ -9,6 +9,9 @@ import (
 	"github.com/iggykafka/gateway/coordinator"
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/internal/groups/offsetsview"
+	"github.com/iggykafka/gateway/internal/scaleout"
+	"github.com/iggykafka/gateway/internal/scaleout/peer"
+	"github.com/iggykafka/gateway/internal/storage/appends"
 	"github.com/iggykafka/gateway/internal/util/tasks"
 )
 
@@ -23,11 +26,18 @@ type params struct {
 	Lifecycle fx.Lifecycle
 	Backend   backend.Backend
 	Shares    coordinator.SharePartitions `optional:"true"`
+	Peers     *peer.Node                  `optional:"true"`
 }
 
 func provide(p params) (*Ages, *Reporter) {
 	store := offsetsview.Stored(p.Backend)
 	ages := NewAges(store)
+	if log, ok := backend.As[*appends.Backend](store); ok {
+		log.Observe(ages.arrivals.note)
+	}
+	if roles := scaleout.RolesOf(p.Backend); roles != nil && p.Peers != nil {
+		ages.arrivals.join(scaleout.Router{Roles: roles, Peers: p.Peers, Timeout: peerTimeout})
+	}
 	refresher := tasks.New()
 	start := func(ctx context.Context) {
 		ages.Refresh(ctx)

@@ -69,8 +69,23 @@ func (t timeline) reachedPreviousEnd(offset int64, now time.Time) bool {
 	return false
 }
 
+func (t timeline) hasSampleSince(since time.Time) bool {
+	return len(t) > 0 && t[len(t)-1].at > since.UnixMilli()
+}
+
 // bracket is the period in which a record has arrived. A limit that is not known is zero.
 type bracket struct{ earliest, latest time.Time }
+
+// within returns the part of the period that lies in another one.
+func (b bracket) within(other bracket) bracket {
+	if other.earliest.After(b.earliest) {
+		b.earliest = other.earliest
+	}
+	if b.latest.IsZero() || !other.latest.IsZero() && other.latest.Before(b.latest) {
+		b.latest = other.latest
+	}
+	return b
+}
 
 // clamp returns the time in the period that is nearest to t.
 func (b bracket) clamp(t time.Time) time.Time {

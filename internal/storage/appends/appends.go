@@ -1,0 +1,45 @@
+// Package appends reports the batches that pass through a backend, so that their arrival can be dated.
+package appends
+
+import (
+	"context"
+	"sync/atomic"
+
+	"github.com/iggykafka/gateway/core/backend"
+	"github.com/iggykafka/gateway/internal/storage/fastpath"
+)
+
+// Observer is told the base offset of a batch that has just been stored. It must not block.
+type Observer func(p backend.Partition, baseOffset int64)
+
+// Backend wraps a backend. [backend.As] finds it.
+type Backend struct {
+	backend.Backend
+	fastpath.Offer
+	observer atomic.Pointer[Observer]
+}
+
+// Wrap returns inner with all its capabilities and fast paths.
+func Wrap(inner backend.Backend) *Backend {
+	b := &Backend{Backend: inner}
+	b.Offer = fastpath.NewOffer(b, fastpath.Of(inner))
+	return b
+}
+
+// Unwrap implements backend.Wrapper.
+func (b *Backend) Unwrap() backend.Backend { return b.Backend }
+
+// Observe sets the observer of all later appends.
+func (b *Backend) Observe(o Observer) { b.observer.Store(&o) }
+
+// Append implements backend.Logs.
+func (b *Backend) Append(ctx context.Context, batches []backend.Append) []backend.Appended {
+	results := b.Backend.Append(ctx, batches)
+	observe := b.observer.Load()
+	for i := 0; observe != nil && i < min(len(results), len(batches)); i++ {
+		if r := &results[i]; r.Err == nil && !r.Duplicate {
+			(*observe)(batches[i].Partition, r.BaseOffset)
+		}
+	}
+	return results
+}
