@@ -308,12 +308,13 @@ func TestALongerRetentionNeverDeletesMoreOffsets(t *testing.T) {
 // A scan chooses its cutoff before it applies the retention, so the rule also holds for a store that is nearly full.
 func TestALongerRetentionNeverDeletesMoreOffsetsOfAFullStore(t *testing.T) {
 	t.Parallel()
+	const groups = 40
 	scan := func(seed uint64, retention time.Duration) (kept, recent []string) {
 		synctest.Test(t, func(t *testing.T) {
 			random := rand.New(rand.NewPCG(seed, 0)) // #nosec G404 -- a repeatable test
 			cfg, ledger := quick(), &meteredLedger{limit: 20 + random.IntN(40)}
 			cfg.MaxGroups, cfg.OffsetsRetention = 1+random.IntN(50), retention
-			for i := range 40 {
+			for i := range groups {
 				age := time.Duration(random.IntN(30*24)) * time.Hour
 				ledger.commit(fmt.Sprint(i), age)
 				if age < min(week, cfg.EffectiveOffsetsRetention()) {
@@ -326,11 +327,18 @@ func TestALongerRetentionNeverDeletesMoreOffsetsOfAFullStore(t *testing.T) {
 		})
 		return kept, recent
 	}
+	var byRetention, early int
 	for seed := range uint64(100) {
 		shorter, longer := randomRetentions(rand.New(rand.NewPCG(seed, 1))) // #nosec G404 -- a repeatable test
 		few, _ := scan(seed, shorter)
 		many, recent := scan(seed, longer)
 		require.Subset(t, many, few, "seed %d", seed)
 		require.Subset(t, many, recent, "seed %d", seed)
+		byRetention += len(many) - len(few)
+		if longer == 0 { // no retention applies
+			early += groups - len(many)
+		}
 	}
+	require.Positive(t, byRetention)
+	require.Positive(t, early)
 }

@@ -14,7 +14,7 @@
 //
 // Most other methods implement the interfaces of package coordinator, which documents them. [Host.IDs],
 // [Host.InspectGroup] and [Host.RemoveGroup] serve the owner's own maintenance, such as the expiry of offsets. They
-// work on groups of any type. Inspect, Look, RemoveWhen and RemoveIf are their variants for certain types.
+// work on groups of any type. [Host.InspectClassic] is a variant for classic groups.
 //
 // # Locks
 //

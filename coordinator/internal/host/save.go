@@ -5,7 +5,6 @@ import (
 	"context"
 
 	"github.com/iggykafka/gateway/coordinator"
-	"github.com/iggykafka/gateway/coordinator/internal/consumer"
 	"github.com/iggykafka/gateway/coordinator/internal/group"
 	"github.com/iggykafka/gateway/coordinator/internal/machine"
 )
@@ -281,19 +280,6 @@ func failResponses(held []group.Effect) []group.Effect {
 // group stays and the result is NonEmptyGroup.
 func (c *Host) Remove(ctx context.Context, id string) coordinator.Code {
 	return c.RemoveGroup(ctx, id, func(Summary) bool { return true })
-}
-
-// RemoveIf is like [Host.RemoveGroup], but removes only a classic group.
-func (c *Host) RemoveIf(ctx context.Context, id string, shouldRemove func(*group.Group) bool) coordinator.Code {
-	return c.RemoveWhen(ctx, id, func(g *consumer.Group) bool { return g.Classic() != nil && shouldRemove(g.Classic()) })
-}
-
-// RemoveWhen is like [Host.RemoveGroup], but removes only a classic or consumer group.
-func (c *Host) RemoveWhen(ctx context.Context, id string, shouldRemove func(*consumer.Group) bool) coordinator.Code {
-	return c.RemoveGroup(ctx, id, func(s Summary) bool {
-		g, ok := s.(*consumer.Group)
-		return ok && shouldRemove(g)
-	})
 }
 
 // RemoveGroup is a conditional [Host.Remove]. It calls shouldRemove under the group's lock,

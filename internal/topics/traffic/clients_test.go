@@ -131,6 +131,13 @@ func TestALateFlooderAmongManyClients(t *testing.T) {
 
 func TestNoCountIsLostWhileRowsAreFreed(t *testing.T) {
 	m := NewMeter(&store{topics: ordersOnly})
+	// A request finds its counter, and adds to it only after the row has been freed. The race below rarely does that.
+	slow := key{client: anyone, name: "orders"}
+	found := m.counters.find(slow, 2)
+	sample(t, 1, m)
+	require.True(t, found.removed.Load())
+	m.counters.addTo(found, slow, Flow{RecordsIn: 1, BytesIn: 2})
+
 	var counting, sampling sync.WaitGroup
 	for range 4 {
 		counting.Go(func() {
@@ -143,7 +150,7 @@ func TestNoCountIsLostWhileRowsAreFreed(t *testing.T) {
 	sampling.Go(func() { m.Totals(t.Context()) })
 	counting.Wait()
 	sampling.Wait()
-	require.Equal(t, Flow{RecordsIn: 80_000, BytesIn: 160_000}, m.Totals(t.Context())[0].Flow)
+	require.Equal(t, Flow{RecordsIn: 80_001, BytesIn: 160_002}, m.Totals(t.Context())[0].Flow)
 	require.Len(t, m.rows.byKey, int(m.counters.rows.Load()))
 }
 
