@@ -2,6 +2,7 @@ package coordinator
 
 import (
 	"context"
+	"errors"
 	"time"
 
 	"github.com/google/uuid"
@@ -40,8 +41,21 @@ type SharePartitions interface {
 	Groups(ctx context.Context) ([]string, error)
 	// Offsets returns the group's progress in each partition for which it has state.
 	Offsets(ctx context.Context, group string) ([]ShareOffset, error)
-	// Delete removes the state of a group, and reports whether it had any.
+	// Delete removes the state of a group, and reports whether it had any. It may fail with [ErrFailedJobs].
 	Delete(ctx context.Context, group string) (existed bool, err error)
+}
+
+// ErrFailedJobs is wrapped by the refusal to delete a share group's state while an operator can still retry or drop its
+// failed jobs. The refusal's text is meant for clients.
+var ErrFailedJobs = errors.New("run groups retry or groups drop first")
+
+// FailedJobs is an optional capability of [SharePartitions], which handlers find with a type assertion. It keeps a
+// deletion from losing failed jobs unnoticed.
+type FailedJobs interface {
+	// CheckDeletion returns an error that wraps [ErrFailedJobs] if a group or its offsets must not be deleted.
+	CheckDeletion(ctx context.Context, group string) error
+	// CountLosses calls deleteTopics once. It counts and logs the failed jobs that have gone with the named topics.
+	CountLosses(ctx context.Context, topics []string, deleteTopics func())
 }
 
 // ShareOffset is the progress of a share group in one partition.
@@ -57,6 +71,8 @@ type ShareOffset struct {
 	// FirstWaiting is the offset of the first record that is not finished, running or kept. It equals End, the log end
 	// offset, if no record waits. Both are -1 if unknown.
 	FirstWaiting, End int64
+	// Instance tells this state from that of an earlier group with the same ID. A restart or a new leader changes it too.
+	Instance uint64
 }
 
 // ShareHeartbeatRequest holds the parameters of a ShareGroupHeartbeat request. Except in a

@@ -26,11 +26,16 @@ func planTopicDeletion(ctx context.Context, admin adminClient, topics []string) 
 	if err != nil {
 		return nil, err
 	}
+	jobs, jobsErr := previewJobsOfTopics(ctx, admin, found.Names())
 	var report changeReport
 	for _, topic := range found.Sorted() {
-		report.add(topic.Topic, "would be deleted, with "+english.Plural(len(topic.Partitions), "partition", ""), topic.Err)
+		report.add(topic.Topic, "would be deleted, with "+english.Plural(len(topic.Partitions), "partition", "")+droppedJobsNote(jobs[topic.Topic]), topic.Err)
 	}
-	return report.resultAndErrors()
+	plan, err := report.resultAndErrors()
+	if jobsErr != nil && plan != nil {
+		plan = withWarning(plan, "some failed jobs of share groups may not be counted: "+jobsErr.Error())
+	}
+	return plan, err
 }
 
 // planTrim predicts the result of "topics trim", which deletes the records before an offset. If
@@ -79,14 +84,17 @@ func planGroupDeletion(ctx context.Context, admin adminClient, groups []string) 
 	for _, group := range groups {
 		stored, err := groupOffsets(ctx, admin, group)
 		offsetCount := len(stored.committed.Sorted()) + len(stored.starts.Sorted())
+		var dropped int64
 		switch g, exists := listed[group]; {
 		case err != nil:
 		case exists && g.State != "Empty" && g.State != "Dead":
 			err = kerr.NonEmptyGroup
 		case !exists && offsetCount == 0:
 			err = kerr.GroupIDNotFound
+		case stored.isShare():
+			dropped, err = previewJobsOfGroup(ctx, admin, group, stored.starts.Partitions().Topics())
 		}
-		report.add(group, "would be deleted, with "+english.Plural(offsetCount, "committed offset", ""), err)
+		report.add(group, "would be deleted, with "+english.Plural(offsetCount, "committed offset", "")+droppedJobsNote(dropped), err)
 	}
 	return report.resultAndErrors()
 }

@@ -114,10 +114,30 @@ func TestFailedJobsAreListedRetriedAndDropped(t *testing.T) {
 	require.NoError(t, err)
 	require.Contains(t, q.words("groups failed workers"), "jobs 0 0 expired")
 	require.Contains(t, q.words("groups retry workers --job jobs:0:0 --execute"), "error: jobs:0:0: the job has expired")
-	require.Contains(t, q.words("groups retry workers --all --execute"), "dead letters 1 retried expired 1 dropped")
+	require.Contains(t, q.words("groups retry workers --all --execute"), "dead letters 1 retried expired 1 left open error: 1 expired job cannot be retried, and stays listed")
 	require.Equal(t, []int64{3}, q.work(1, kgo.AckAccept))
-	require.Empty(t, q.failed())
+	require.Len(t, q.failed(), 1)
+	require.Contains(t, q.words("groups drop workers --all --execute"), "dead letters 1 dropped")
 	require.Contains(t, q.words("groups drop workers --all --execute"), "note: the group has no failed jobs")
+}
+
+func TestDeletionsAndTheirPreviewsTellOfFailedJobs(t *testing.T) {
+	t.Parallel()
+	q := newJobQueue(t)
+	q.reject(2)
+	for _, line := range []string{
+		"groups delete workers --dry-run", "groups delete workers", "groups forget workers --topic jobs --dry-run", "groups forget workers --topic jobs",
+		"groups delete __dlq.jobs:workers", "groups forget __dlq.jobs:workers --topic dlq.auto.jobs.letters",
+	} {
+		require.Regexp(t, "error: .*failed jobs; run groups retry or groups drop first", q.words(line), line)
+	}
+	require.Len(t, q.failed(), 2)
+	require.NotContains(t, q.words("consume __consumer_offsets -o :end -f %k"), "__dlq")
+	for _, topic := range []string{"jobs", "dlq.auto.jobs.letters"} {
+		require.Contains(t, q.words("topics delete --dry-run "+topic), "would be deleted, with 1 partition, dropping 2 failed jobs")
+	}
+	q.words("groups drop workers --all --execute")
+	require.Equal(t, "workers deleted", q.words("groups delete workers"))
 }
 
 func TestALargeRetryNeedsWorkers(t *testing.T) {

@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"golang.org/x/sync/errgroup"
 
+	"github.com/iggykafka/gateway/internal/groups/failedjobs"
 	"github.com/iggykafka/gateway/internal/groups/lag"
 	"github.com/iggykafka/gateway/internal/util/parse"
 )
@@ -398,6 +399,11 @@ func groupsForget(o *options) *cobra.Command {
 		if err != nil {
 			return nil, err
 		}
+		if dryRun && isShareGroup {
+			if _, err := previewJobsOfGroup(ctx, admin, args[0], chosen.Topics()); err != nil {
+				return nil, err
+			}
+		}
 		if dryRun {
 			return forgetResult(chosen, func(topic string, p int32) (string, error) {
 				return fmt.Sprintf("offset %d would be forgotten", committed[topic][p].At), nil
@@ -407,6 +413,9 @@ func groupsForget(o *options) *cobra.Command {
 			return forgetShareOffsets(ctx, admin, args[0], chosen.Topics())
 		}
 		responses, err := admin.DeleteOffsets(ctx, args[0], chosen)
+		if errors.Is(err, kerr.NonEmptyGroup) && failedjobs.IsBookmarkGroup(args[0]) {
+			return nil, errFailedJobs
+		}
 		if err != nil {
 			return nil, addNamesIfDenied(err, args[0])
 		}

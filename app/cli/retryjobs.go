@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/dustin/go-humanize/english"
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kerr"
 
@@ -24,7 +25,7 @@ func groupsRetry(o *options) *cobra.Command {
 		Long: "Run a share group's failed jobs again, each with all its deliveries. The workers keep\n" +
 			"running, and no other group gets the jobs. At most 1,000 wait in a partition at a time,\n" +
 			"so the command lasts until the workers have taken the rest. If it is interrupted, run it\n" +
-			"again. With --all, it drops the dead letters of expired jobs.",
+			"again. Expired jobs stay listed, and make the command fail.",
 		Example: "  kafka-gateway groups retry workers --all\n" +
 			"  kafka-gateway groups retry workers --job jobs:0:17 --execute",
 		SuggestFor: []string{"replay", "redrive", "requeue"},
@@ -98,6 +99,7 @@ func (c *jobChange) run(ctx context.Context, q *queue) (result, error) {
 	var err error
 	if c.all {
 		report.Tally, err = handle(ctx, q, q.all())
+		err = errors.Join(err, expiredError(report.Expired))
 	} else {
 		report.Tally, err = c.handleEach(ctx, q, handle)
 	}
@@ -110,6 +112,15 @@ func (c *jobChange) run(ctx context.Context, q *queue) (result, error) {
 		return resultWithNote{report, "nothing was changed; add --execute"}, err
 	}
 	return report, err
+}
+
+// expiredError returns the failure of a retry that has met expired jobs, or nil.
+func expiredError(jobs int64) error {
+	if jobs == 0 {
+		return nil
+	}
+	return fmt.Errorf("%s cannot be retried, and %s listed; send any copies from the dead-letter topic again, and then use groups drop",
+		english.Plural(int(jobs), "expired job", ""), english.PluralWord(int(jobs), "stays", "stay"))
 }
 
 // jobHandler previews or applies a change, and returns the jobs that it has handled, even with an error.
@@ -128,7 +139,7 @@ func (c *jobChange) handleEach(ctx context.Context, q *queue, handle jobHandler)
 		case one.Expired > 0:
 			err = errors.New("the job has expired, because its record is gone; it can only be dropped")
 		}
-		one.Expired = 0 // its letter stays open
+		one.Expired = 0 // the error has named it
 		sum = sum.Plus(one)
 		if err != nil {
 			failures = errors.Join(failures, fmt.Errorf("%s: %w", id, simplifyError(err)))
@@ -200,17 +211,15 @@ type jobReport struct {
 }
 
 func (r jobReport) table(t *table) {
-	state := func(action failedjobs.Action) string {
-		if r.Done {
-			return participles[action]
-		}
-		return "would be " + participles[action]
+	state := participles[r.Action]
+	if !r.Done {
+		state = "would be " + state
 	}
 	t.row("JOBS", "COUNT", "STATE")
-	t.row("kept", r.Kept, state(r.Action))
-	t.row("dead letters", r.Letters, state(r.Action))
+	t.row("kept", r.Kept, state)
+	t.row("dead letters", r.Letters, state)
 	if r.Expired > 0 {
-		t.row("expired", r.Expired, state(failedjobs.Drop))
+		t.row("expired", r.Expired, "left open")
 	}
 }
 
@@ -229,5 +238,5 @@ func withResetEffect(ctx context.Context, admin adminClient, group string, plan 
 	if err != nil {
 		return withWarning(plan, "the effect on finished and kept jobs is unknown: "+simplifyError(err).Error())
 	}
-	return resultWithNote{plan, fmt.Sprintf("finished jobs that would run again: %d; kept jobs that would be skipped, without a dead letter: %d", effect.Repeated, effect.SkippedKept)}
+	return resultWithNote{plan, fmt.Sprintf("finished jobs that would run again: %d; kept jobs that would be skipped, without a dead letter: %d; dead letters stay open", effect.Repeated, effect.SkippedKept)}
 }

@@ -223,7 +223,11 @@ func forgetShareOffsets(ctx context.Context, admin adminClient, group string, to
 	}
 	var report changeReport
 	for _, topic := range slices.Sorted(maps.Keys(responses)) {
-		report.add(topic, "forgotten", responses[topic])
+		err := responses[topic]
+		if errors.Is(err, kerr.NonEmptyGroup) { // members fail the whole request
+			err = errFailedJobs
+		}
+		report.add(topic, "forgotten", err)
 	}
 	return report.resultAndErrors()
 }

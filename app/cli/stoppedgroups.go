@@ -108,7 +108,7 @@ func (o *options) groupsWithOffsets(ctx context.Context, admin adminClient) (gro
 		return nil
 	})
 	for _, group := range committed {
-		if !failedjobs.IsBookmarkGroup(group) {
+		if !failedjobs.IsBookmarkGroup(group) { // older gateways show them
 			groups = append(groups, group)
 		}
 	}

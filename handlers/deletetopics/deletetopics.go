@@ -3,7 +3,8 @@
 // Version 5 (KIP-599) adds error messages. Version 6 (KIP-516) adds deletion by ID: each entry
 // then has a name or an ID, and the response has both. A topic that is named twice, or by both
 // name and ID, gets one error and is not deleted. Deletion removes the records, configs,
-// committed offsets and producer state, and the topic's default dead-letter topic.
+// committed offsets and producer state, and the topic's default dead-letter topic. Failed jobs of
+// share groups that go with a topic count as dropped.
 package deletetopics
 
 import (
@@ -16,6 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/iggykafka/gateway/coordinator"
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/core/lists"
@@ -24,10 +26,15 @@ import (
 	"github.com/iggykafka/gateway/core/topicname"
 )
 
-// New returns the handler.
+// New returns the handler for a gateway without share groups.
 func New(topics backend.Topics, cfg settings.Topics) handler.Handler {
+	return newHandler(topics, cfg, nil)
+}
+
+func newHandler(topics backend.Topics, cfg settings.Topics, shares coordinator.SharePartitions) handler.Handler {
 	kept, _ := backend.As[backend.KeptTopics](topics)
-	return handler.For(1, 6, handler.CloseConnection, deleter{topics, kept, cfg.DeleteEnable}.delete,
+	jobs, _ := shares.(coordinator.FailedJobs)
+	return handler.For(1, 6, handler.CloseConnection, deleter{topics, kept, jobs, cfg.DeleteEnable}.delete,
 		handler.RunsOn(handler.Controller),
 		handler.Authorizes(checks...))
 }
@@ -36,7 +43,8 @@ func New(topics backend.Topics, cfg settings.Topics) handler.Handler {
 // deleting topics.
 type deleter struct {
 	topics  backend.Topics
-	kept    backend.KeptTopics // nil if the backend keeps no state for missing topics; see keptID
+	kept    backend.KeptTopics     // nil if the backend keeps no state for missing topics; see keptID
+	jobs    coordinator.FailedJobs // nil if share groups are off
 	enabled bool
 }
 
@@ -91,6 +99,28 @@ func (d deleter) delete(ctx context.Context, call handler.Call, req *kmsg.Delete
 	defer cancel()
 
 	items = d.resolve(ctx, &permissions{call: call}, deduplicate(items))
+	deleteAll := func() { d.deleteAll(ctx, call, items, req.Version >= strictSince) }
+	if names := acceptedNames(items); d.jobs != nil && len(names) > 0 {
+		d.jobs.CountLosses(ctx, names, deleteAll)
+	} else {
+		deleteAll()
+	}
+	return buildResponse(items), nil
+}
+
+// acceptedNames returns the topics that have no error so far.
+func acceptedNames(items []item) (names []string) {
+	for _, it := range items {
+		if it.failure.OK() {
+			names = append(names, it.topic())
+		}
+	}
+	return names
+}
+
+// deleteAll deletes the topics that have no error so far, and sets their results. If strict is set, it refuses those
+// that exceed the client's quota.
+func (d deleter) deleteAll(ctx context.Context, call handler.Call, items []item, strict bool) {
 	for i := range items {
 		it := &items[i]
 		if id, ok := d.keptID(*it); ok {
@@ -104,7 +134,7 @@ func (d deleter) delete(ctx context.Context, call handler.Call, req *kmsg.Delete
 		if it.failure.OK() {
 			it.failure = topicadmin.Expired(ctx) // fails after a timeout or a disconnect
 		}
-		if it.failure.OK() && !call.ChargePartitions(int(it.partitions), req.Version >= strictSince) {
+		if it.failure.OK() && !call.ChargePartitions(int(it.partitions), strict) {
 			it.failure = topicadmin.OverQuota
 		}
 		if it.failure.OK() {
@@ -117,7 +147,6 @@ func (d deleter) delete(ctx context.Context, call handler.Call, req *kmsg.Delete
 			d.deleteDeadLetters(ctx, it.topic())
 		}
 	}
-	return buildResponse(items), nil
 }
 
 // deleteDeadLetters deletes the default dead-letter topic of a deleted topic, unless it is a mirror, which follows its

@@ -9,7 +9,8 @@ import (
 
 // Which of a group's dead letters are open is stored as an ordinary commit in the dead-letter topic, which is called a
 // bookmark. Each pair of a share group and a topic that it reads has a group ID for its bookmarks. No consumer uses
-// that ID, so lists of groups leave it out, and its offsets never expire.
+// that ID, so lists of groups and __consumer_offsets leave it out,
+// and its offsets never expire.
 
 const bookmarkPrefix = "__dlq."
 

@@ -172,8 +172,7 @@ func (c Change) String() string {
 type Tally struct {
 	Kept    int64 `json:"kept"`
 	Letters int64 `json:"letters"`
-	// Expired counts the letters whose jobs cannot be retried. It is 0 for Drop. A retry of all jobs closes such letters.
-	// A retry of one job leaves its letter open.
+	// Expired counts the letters whose jobs cannot be retried. It is 0 for Drop. A retry leaves such letters open.
 	Expired int64 `json:"expired"`
 }
 

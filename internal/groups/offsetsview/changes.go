@@ -10,6 +10,7 @@ import (
 
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/topicname"
+	"github.com/iggykafka/gateway/internal/groups/failedjobs"
 )
 
 const (
@@ -32,7 +33,7 @@ func (v *View) CommitOffsets(ctx context.Context, group string, commits []backen
 	if err == nil && !v.listed.Load() {
 		v.listed.Store(true)
 	}
-	if session := v.log.following(); session != 0 && len(commits) > 0 {
+	if session := v.log.following(); session != 0 && len(commits) > 0 && !failedjobs.IsBookmarkGroup(group) {
 		v.publish(ctx, session, group, func(ctx context.Context, s *scanner) ([]entry, error) {
 			return v.committed(ctx, s, group, commits, err != nil)
 		})

@@ -25,6 +25,7 @@
 //   - A commit in a transaction appears when the transaction commits. Aborted offsets never appear.
 //   - An offset gets a tombstone if it is deleted or expires, or if its group or topic is deleted.
 //   - A group that loses its last offset in one of these ways also gets a tombstone, with GroupMetadataKey version 2.
+//   - The commits that say which dead letters of a share group are open never appear.
 //
 // The topic is listed once an offset has been committed or a client has asked for it by name. The console and
 // the topic metrics leave it out. Writes, deletions and config changes fail with INVALID_TOPIC_EXCEPTION.

@@ -11,6 +11,7 @@ import (
 
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/record"
+	"github.com/iggykafka/gateway/internal/groups/failedjobs"
 )
 
 // maxGroupListMemory bounds the list of groups that a snapshot keeps. A longer list is
@@ -55,9 +56,10 @@ func newScanner(store backend.Backend) *scanner {
 	return &scanner{store: store, names: map[uuid.UUID]string{}}
 }
 
-// entries returns a group's offsets, sorted by key. Nil partitions selects all.
+// entries returns a group's offsets, sorted by key. Nil partitions selects all. It leaves out the bookmarks of share
+// groups, which a lag monitor would take for an abandoned group.
 func (s *scanner) entries(ctx context.Context, group string, partitions []backend.Partition) ([]entry, error) {
-	if err := ctx.Err(); err != nil {
+	if err := ctx.Err(); err != nil || failedjobs.IsBookmarkGroup(group) {
 		return nil, err
 	}
 	offsets, err := s.store.FetchOffsets(ctx, group, partitions)

@@ -22,19 +22,28 @@ type queue struct{ group, topic string }
 func (q queue) bookmarkGroup() string { return failedjobs.BookmarkGroup(q.group, q.topic) }
 
 // bookmark says which of a queue's dead letters in one partition of a dead-letter topic are open: those from first on
-// that are not in closed. It is stored as a commit, whose metadata has the closed ranges.
+// that are not in closed. It is stored as a commit, whose metadata has the other fields.
 //
 // The bookmark is committed before the queue's first letter is written to the partition. So a queue's commits list
-// the partitions that have its letters, and a group does not inherit the letters of a deleted one with the same ID.
+// the partitions that have its letters. It is deleted with the group's offsets for the topic, and with that topic.
 type bookmark struct {
 	first  int64
 	closed []window.Range // ascending
+	// expired is how many of the open letters have been counted as dropped, because retention has deleted their jobs.
+	expired int64
 }
+
+// expiredEntry begins the last entry of a bookmark's metadata. Releases that do not know it ignore it as malformed.
+const expiredEntry = "expired="
 
 // parseBookmark ignores the metadata from the first entry on that is malformed, which leaves more letters open.
 func parseBookmark(commit backend.CommittedOffset) bookmark {
 	b := bookmark{first: max(commit.Offset, 0)}
 	for entry := range strings.FieldsSeq(commit.Metadata) {
+		if count, found := strings.CutPrefix(entry, expiredEntry); found {
+			b.expired = max(numberOr[int64]([]byte(count), 0), 0)
+			break
+		}
 		var gap, length int64
 		_, err := fmt.Sscanf(entry, "%d+%d", &gap, &length)
 		if err != nil || gap < 0 || length <= 0 || gap > math.MaxInt64-b.end() || length > math.MaxInt64-b.end()-gap {
@@ -54,6 +63,9 @@ func (b bookmark) metadata() string {
 		entries = append(entries, fmt.Sprintf("%d+%d", r.First-end, r.Len()))
 		end = r.Last + 1
 	}
+	if b.expired > 0 {
+		entries = append(entries, fmt.Sprint(expiredEntry, b.expired))
+	}
 	return strings.Join(entries, " ")
 }
 
@@ -70,12 +82,12 @@ func (b bookmark) isOpen(offset int64) bool {
 }
 
 func (b bookmark) equal(other bookmark) bool {
-	return b.first == other.first && slices.Equal(b.closed, other.closed)
+	return b.first == other.first && b.expired == other.expired && slices.Equal(b.closed, other.closed)
 }
 
 // openFrom returns a bookmark in which all letters from an offset on are open too.
 func (b bookmark) openFrom(offset int64) bookmark {
-	opened := bookmark{first: min(b.first, offset)}
+	opened := bookmark{first: min(b.first, offset), expired: b.expired}
 	for _, r := range b.closed {
 		if r.First < offset {
 			opened.closed = append(opened.closed, window.Range{First: r.First, Last: min(r.Last, offset-1)})

@@ -20,9 +20,9 @@ import (
 // The errors of ChangeJobs.
 var (
 	ErrUnknownAction = errors.New("the action must be retry or drop")
-	ErrMirroredJobs  = errors.New("the topic is a mirror; retry or drop its jobs on the source, or promote it first")
+	ErrMirroredJobs  = errors.New("the topic is a mirror; promote it first, or retry or drop its jobs on the source if the workers still run there")
 	ErrNotBegun      = errors.New("the group has no start offset in the job's partition; start a worker first")
-	ErrTooScattered  = errors.New("too many single dead letters are closed between open ones; retry or drop the oldest ones first, or all")
+	ErrTooScattered  = errors.New("too many single dead letters are closed between open ones; retry or drop the oldest ones first, which may have expired")
 )
 
 var errOlderLeader = fmt.Errorf("%w: the partition's leader runs an older release", backend.ErrUnavailable)
@@ -120,48 +120,90 @@ func (j jobs) retriable(ctx context.Context, letters []letter) (int, error) {
 	return len(letters), nil
 }
 
-// closeLetters retries or drops the jobs of a page, and closes all its letters.
-func (j jobs) closeLetters(ctx context.Context, action failedjobs.Action, indexes letterIndexes, page letterPage) (tally failedjobs.Tally, err error) {
-	after := indexes[page.id].closing(page.covered)
+// closeLetters retries or drops the jobs of a page, and closes their letters. A retry never gives a job up, so it leaves
+// the letters of expired jobs open.
+func (j jobs) closeLetters(ctx context.Context, action failedjobs.Action, indexes letterIndexes, page letterPage) (failedjobs.Tally, error) {
+	open, x := j.service.openLetters, indexes[page.id]
+	if err := open.countExpired(ctx, j.queue, j.source, page.id, x); err != nil {
+		return failedjobs.Tally{}, err
+	}
+	staysOpen := func(letter) bool { return false }
+	if action == failedjobs.Retry {
+		var err error
+		staysOpen, err = j.expired(ctx, page.letters)
+		if err != nil {
+			return failedjobs.Tally{}, err
+		}
+	}
+	closed, ranges := page.without(staysOpen)
+	tally := failedjobs.Tally{Letters: int64(len(closed)), Expired: int64(len(page.letters) - len(closed))}
+	if len(closed) == 0 && tally.Expired > 0 {
+		return tally, nil
+	}
+	after := x.closing(ranges...)
 	if len(after.bookmark.metadata()) > maxBookmarkMetadata {
-		return tally, ErrTooScattered
+		return failedjobs.Tally{}, ErrTooScattered
 	}
 	if action == failedjobs.Retry {
-		tally.Expired, err = j.reopen(ctx, page.letters)
+		if err := j.reopen(ctx, closed); err != nil {
+			return failedjobs.Tally{}, err
+		}
 	}
-	if err == nil {
-		err = j.service.openLetters.bookmarks.commit(ctx, j.queue, page.id, after.bookmark)
-	}
-	if err != nil {
+	if err := open.bookmarks.commit(ctx, j.queue, page.id, after.bookmark); err != nil {
+		if action == failedjobs.Retry { // the commit may have been stored, which the index would take for a loss
+			delete(indexes, page.id)
+		}
 		return failedjobs.Tally{}, err
 	}
 	indexes[page.id] = after
-	tally.Letters = int64(len(page.letters)) - tally.Expired
 	if action == failedjobs.Drop {
-		j.service.losses.droppedByOperator.Add(float64(tally.Letters))
+		j.countDrop(closed, x.logStarts)
 	}
-	j.service.losses.droppedByOperator.Add(float64(tally.Expired))
 	return tally, nil
 }
 
-// reopen offers the jobs of some letters to the group again, except those that have expired.
-func (j jobs) reopen(ctx context.Context, letters []letter) (expired int64, _ error) {
-	isExpired, err := j.expired(ctx, letters)
-	if err != nil {
-		return 0, err
+// without returns the page's other letters, and the parts of p.covered that lie around the letters that it leaves out.
+func (p letterPage) without(leftOut func(letter) bool) (others []letter, ranges []window.Range) {
+	next := p.covered.First
+	endRange := func(end int64) {
+		if next < end {
+			ranges = append(ranges, window.Range{First: next, Last: end - 1})
+		}
+		next = end + 1
 	}
-	present := slices.DeleteFunc(slices.Clone(letters), isExpired)
-	offsets := offsetsByPartition(present)
+	for _, l := range p.letters {
+		if leftOut(l) {
+			endRange(l.at)
+		} else {
+			others = append(others, l)
+		}
+	}
+	endRange(p.covered.Last + 1)
+	return others, ranges
+}
+
+// countDrop reports the jobs of some letters as dropped, except those that were counted when they expired.
+func (j jobs) countDrop(letters []letter, counted logStarts) {
+	for _, l := range letters {
+		if l.offset >= counted[l.partition] {
+			j.service.losses.drop(key{j.group, j.partition(l.partition)}, lostToOperator, window.Range{First: l.offset, Last: l.offset})
+		}
+	}
+}
+
+// reopen offers the jobs of some letters to the group again.
+func (j jobs) reopen(ctx context.Context, letters []letter) error {
+	offsets := offsetsByPartition(letters)
 	for _, index := range slices.Sorted(maps.Keys(offsets)) {
 		r := settleRequest{Group: j.group, Partition: j.partition(index)}
 		for _, offset := range offsets[index] {
 			r.Reopen = window.AppendOffset(r.Reopen, offset)
 		}
 		if _, err := j.service.directory.settle(ctx, r); err != nil {
-			return 0, err
+			return err
 		}
 	}
-	return int64(len(letters) - len(present)), nil
+	return nil
 }
 
 // changeOne handles a job, whether it is kept or has letters.
@@ -178,7 +220,7 @@ func (j jobs) changeOne(ctx context.Context, action failedjobs.Action, job faile
 			return err
 		}
 		for _, page := range pages {
-			tally, err := j.closeSingle(ctx, action, indexes, page)
+			tally, err := j.closeLetters(ctx, action, indexes, page)
 			if err != nil {
 				return err
 			}
@@ -187,18 +229,4 @@ func (j jobs) changeOne(ctx context.Context, action failedjobs.Action, job faile
 		return nil
 	})
 	return step, err
-}
-
-// closeSingle is closeLetters for a page with one letter, except that it does not close a letter that it cannot retry.
-func (j jobs) closeSingle(ctx context.Context, action failedjobs.Action, indexes letterIndexes, page letterPage) (failedjobs.Tally, error) {
-	if action == failedjobs.Retry {
-		expired, err := j.expired(ctx, page.letters)
-		if err != nil {
-			return failedjobs.Tally{}, err
-		}
-		if expired(page.letters[0]) {
-			return failedjobs.Tally{Expired: 1}, nil
-		}
-	}
-	return j.closeLetters(ctx, action, indexes, page)
 }

@@ -28,7 +28,8 @@ func TestAnOutageDropsNoJob(t *testing.T) {
 			}
 			require.Empty(t, f.fetch(time.Second).Acquired)
 			f.restart()
-			require.Equal(t, Position{Lag: 1, Kept: 1, FirstWaiting: 1, End: 1, retryRoom: 1000}, f.Positions(t.Context(), member.Group, f.jobs)[0])
+			position := f.Positions(t.Context(), member.Group, f.jobs)[0]
+			require.Equal(t, Position{Lag: 1, Kept: 1, FirstWaiting: 1, End: 1, retryRoom: 1000, instance: position.instance}, position)
 			f.acquires("[{{0 0} 7}]")
 		})
 	}

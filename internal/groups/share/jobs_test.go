@@ -155,6 +155,7 @@ func TestLettersBelongToTheirGroup(t *testing.T) {
 		require.NoError(t, err)
 		f.lists("0 dead-letter rejected 1")
 
+		f.changes(failedjobs.Drop, 0, failedjobs.Tally{Letters: 1})
 		_, err = f.Delete(t.Context(), member.Group)
 		require.NoError(t, err)
 		f.acquires("[{{0 1} 1}]")
@@ -206,7 +207,20 @@ func TestALetterWhoseRecordIsGoneOrReplacedHasExpired(t *testing.T) {
 		require.NoError(t, err)
 		require.Equal(t, failedjobs.Tally{Expired: 2}, tally)
 		require.Zero(t, f.settleAll(window.Accept))
+		f.lists("0 expired rejected 1", "1 expired rejected 1")
+	})
+}
+
+func TestARetryDuringTheLastDeliveryGivesAllDeliveriesAgain(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := newFixture(t, groupconfig.Values{"share.delivery.count.limit": "6"})
+		f.produce("a")
+		f.settleAll(window.Release)
+		f.acquires("[{{0 0} 6}]")
+		f.changes(failedjobs.Retry, 0, failedjobs.Tally{Kept: 1})
+		require.NoError(t, f.ack(0, 0, window.Release))
 		f.lists()
+		f.acquires("[{{0 0} 2}]")
 	})
 }
 
@@ -221,7 +235,7 @@ func TestDeletedOpenLettersCountAsDropped(t *testing.T) {
 		require.NoError(t, err)
 		time.Sleep(3 * letterCountInterval)
 		require.EqualValues(t, 2, testutil.ToFloat64(f.losses.dropped))
-		require.NotEmpty(t, lossLines(logs, lostLetters))
+		require.Equal(t, 1, logs.FilterMessage(string(lostLetters)).Len())
 		f.lists("3 dead-letter rejected 1")
 	})
 }
@@ -234,7 +248,7 @@ func TestOpenLettersOfADeletedTopicCountAsDropped(t *testing.T) {
 	}{
 		"alone":           {deleted: []string{defaultLetters}, dropped: 2},
 		"and then listed": {deleted: []string{defaultLetters}, listed: true, dropped: 2},
-		"with its jobs":   {deleted: []string{"jobs", defaultLetters}},
+		"with its jobs":   {deleted: []string{"jobs", defaultLetters}, dropped: 2},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -324,6 +338,7 @@ func TestALetterAfterALostTailIsOpen(t *testing.T) {
 
 func FuzzParseBookmark(f *testing.F) {
 	f.Add(int64(3), "1+2 4+1")
+	f.Add(int64(3), "1+2 expired=4")
 	f.Add(int64(1), "9223372036854775807+1")
 	f.Fuzz(func(t *testing.T, offset int64, metadata string) {
 		b := parseBookmark(backend.CommittedOffset{Offset: offset, Metadata: metadata})

@@ -49,18 +49,20 @@ type remotePosition struct {
 	Detailed, Stopped                      bool
 	FirstWaiting, LogStart, End, RetryRoom int64
 	Window                                 []byte
+	Instance                               uint64 // 0 if the gateway is too old
 }
 
 func toRemote(p Position) remotePosition {
 	return remotePosition{
 		Start: p.Start, Lag: p.Lag, Kept: p.Kept, LeaderEpoch: p.LeaderEpoch, Err: peer.NewError(p.Err), Detailed: true, Stopped: p.Stopped,
-		FirstWaiting: p.FirstWaiting, LogStart: p.logStart, End: p.End, RetryRoom: p.retryRoom, Window: p.Window,
+		FirstWaiting: p.FirstWaiting, LogStart: p.logStart, End: p.End, RetryRoom: p.retryRoom, Window: p.Window, Instance: p.instance,
 	}
 }
 
 func (r remotePosition) position() Position {
 	p := NoPosition(r.Err.Err())
 	p.Start, p.Lag, p.Kept, p.LeaderEpoch = r.Start, r.Lag, r.Kept, r.LeaderEpoch
+	p.instance = r.Instance
 	if r.Detailed {
 		p.FirstWaiting, p.logStart, p.End = r.FirstWaiting, r.LogStart, r.End
 		p.Stopped, p.retryRoom, p.Window = r.Stopped, r.RetryRoom, r.Window

@@ -10,19 +10,48 @@ import (
 )
 
 // letterIndex lists a queue's open letters in one partition of a dead-letter topic, so that they can be counted and
-// found without reading the log. It takes 24 bytes for each run of letters. It does no I/O.
+// found without reading the log. It takes 32 bytes for each run of letters. It does no I/O.
 type letterIndex struct {
 	bookmark bookmark
 	// epoch is the leader epoch of the log that has been read, and scanned the offset up to which.
 	epoch   int32
 	scanned int64
 	open    []letterRun // ascending
+	// copied is set if the log was a mirror when the index began, so that a replica or a migration moves the bookmark.
+	copied bool
+	// counted is how many of the open letters have been counted as dropped. They are those whose jobs lie before
+	// logStarts, which is nil until openLetters.countExpired has run.
+	counted   int64
+	logStarts logStarts
 }
 
-// letterRun is a range of letters whose originals are in one partition.
+// letterRun is a range of letters whose originals follow each other in one partition, from the offset original on.
 type letterRun struct {
 	window.Range
 	partition int32
+	original  int64
+}
+
+func (r letterRun) continuesWith(l letter) bool {
+	return r.Last+1 == l.at && r.partition == l.partition && r.original+r.Len() == l.offset
+}
+
+func lettersIn(runs []letterRun) (letters int64) {
+	for _, run := range runs {
+		letters += run.Len()
+	}
+	return letters
+}
+
+// logStarts has the log start offsets of a topic of jobs, by partition.
+type logStarts map[int32]int64
+
+// expiredIn returns the number of letters whose originals lie before the start of their logs.
+func (s logStarts) expiredIn(runs []letterRun) (letters int64) {
+	for _, run := range runs {
+		letters += min(max(s[run.partition]-run.original, 0), run.Len())
+	}
+	return letters
 }
 
 // add indexes a result of readLetters.
@@ -31,10 +60,10 @@ func (x *letterIndex) add(letters []letter, next int64) {
 		last := len(x.open) - 1
 		switch {
 		case !x.bookmark.isOpen(l.at):
-		case last >= 0 && x.open[last].Last+1 == l.at && x.open[last].partition == l.partition:
+		case last >= 0 && x.open[last].continuesWith(l):
 			x.open[last].Last = l.at
 		default:
-			x.open = append(x.open, letterRun{window.Range{First: l.at, Last: l.at}, l.partition})
+			x.open = append(x.open, letterRun{window.Range{First: l.at, Last: l.at}, l.partition, l.offset})
 		}
 	}
 	x.scanned = next
@@ -57,7 +86,7 @@ func (x *letterIndex) remove(r window.Range) (removed []letterRun) {
 	left := make([]letterRun, 0, len(x.open)+1)
 	keep := func(runs []letterRun, run letterRun, first, last int64) []letterRun {
 		if part := run.Intersect(window.Range{First: first, Last: last}); part.Len() > 0 {
-			return append(runs, letterRun{part, run.partition})
+			return append(runs, letterRun{part, run.partition, run.original + part.First - run.First})
 		}
 		return runs
 	}
@@ -67,7 +96,17 @@ func (x *letterIndex) remove(r window.Range) (removed []letterRun) {
 		left = keep(left, run, r.Last+1, math.MaxInt64)
 	}
 	x.open = left
+	x.counted = max(x.counted-x.logStarts.expiredIn(removed), 0)
 	return removed
+}
+
+// lose is remove for letters that nobody has retried. It returns how many of them have yet to be counted as dropped.
+func (x *letterIndex) lose(ranges ...window.Range) int64 {
+	before := lettersIn(x.open) - x.counted
+	for _, r := range ranges {
+		x.remove(r)
+	}
+	return max(before-max(lettersIn(x.open)-x.counted, 0), 0)
 }
 
 // closing returns the index that results from closing some ranges. Its bookmark has as few closed ranges as possible.
@@ -77,7 +116,7 @@ func (x letterIndex) closing(ranges ...window.Range) *letterIndex {
 	}
 	closed := slices.Concat(x.bookmark.closed, ranges)
 	slices.SortFunc(closed, func(a, b window.Range) int { return cmp.Compare(a.First, b.First) })
-	b := bookmark{first: x.nextOpen(0)}
+	b := bookmark{first: x.nextOpen(0), expired: x.counted}
 	for _, r := range closed {
 		last := len(b.closed) - 1
 		switch {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -11,7 +12,9 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus/testutil"
 	"github.com/stretchr/testify/require"
+	"go.uber.org/zap/zaptest/observer"
 
+	"github.com/iggykafka/gateway/coordinator"
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/internal/groups/failedjobs"
@@ -19,8 +22,9 @@ import (
 	"github.com/iggykafka/gateway/internal/groups/share/window"
 )
 
-// TestNoJobIsLostOrRepeated mixes all that can happen to a queue, and checks two invariants:
+// TestNoJobIsLostOrRepeated mixes all that can happen to a queue, and checks three invariants:
 //
+//   - A listed job stays listed until it runs again or is dropped, and every drop is counted and logged.
 //   - Each job ends as accepted, as listed, or as dropped by an operator or by retention, with a count.
 //   - A job does not run after its acceptance was confirmed, or after it was dropped, unless an operator retries it.
 func TestNoJobIsLostOrRepeated(t *testing.T) {
@@ -35,6 +39,7 @@ func TestNoJobIsLostOrRepeated(t *testing.T) {
 				for range 300 {
 					m.step()
 					synctest.Wait()
+					m.checkListed()
 				}
 				m.checkEnd()
 			})
@@ -65,6 +70,8 @@ func (s *letterOutage) CommitOffsets(ctx context.Context, group string, commits 
 type modelJob struct {
 	accepted bool // a worker has accepted it, even if that was not confirmed
 	dropped  bool
+	// skipped is set if a reset has passed it, or its letter was deleted. checkListed accounts for those that had failed.
+	skipped bool
 	// finished is set while it must not run.
 	finished bool
 }
@@ -77,6 +84,10 @@ type model struct {
 	// held has the offsets that each worker has got and not acknowledged. Their locks may have expired.
 	held     map[Member][]int64
 	logStart int64
+	logs     *observer.ObservedLogs
+	// listed and counted are the failed jobs and the number of drops after the previous step.
+	listed  []failedjobs.Job
+	counted float64
 	// The counts of all runs of the service.
 	droppedByRetention, droppedByOperator float64
 }
@@ -90,13 +101,13 @@ func newModel(t *testing.T, seed uint64) *model {
 	f.createTopic("dlq.named", map[string]string{deadLetterEnable: "true"})
 	m := &model{fixture: f, random: rand.New(rand.NewPCG(seed, 0)), outage: &letterOutage{Backend: f.store}, held: map[Member][]int64{}} // #nosec G404 -- seeded
 	f.deps.Store = m.outage
-	f.restart()
+	m.logs = f.observeLog()
 	return m
 }
 
 func (m *model) step() {
 	worker := Member{member.Group, fmt.Sprint(m.random.IntN(3))}
-	switch n := m.random.IntN(100); {
+	switch n := m.random.IntN(105); {
 	case n < 6:
 		count := 1 + m.random.IntN(4)
 		m.produce(make([]string, count)...)
@@ -121,8 +132,79 @@ func (m *model) step() {
 		m.outage.commits.Store(m.random.IntN(4) == 0)
 	case n < 98:
 		m.operate()
-	default:
+	case n < 100:
 		m.deleteOldest()
+	case n < 102:
+		m.deleteGroup()
+	case n < 103:
+		m.reset(m.logStart + m.random.Int64N(int64(len(m.all))-m.logStart+1))
+	default:
+		m.deleteLetters()
+	}
+}
+
+// checkListed accounts for the jobs that the last step has taken off the list.
+func (m *model) checkListed() {
+	listed := m.failedJobs()
+	w, err := window.Restore(m.Windows(m.t.Context(), member.Group, m.jobs)[0].Window)
+	require.NoError(m.t, err)
+	gone := map[int64]bool{}
+	for _, job := range m.listed {
+		from, _ := w.EffectOfReset(job.Offset)
+		after, _ := w.EffectOfReset(job.Offset + 1)
+		runsAgain := from == after
+		stays := slices.ContainsFunc(listed, func(other failedjobs.Job) bool { return other.Offset == job.Offset })
+		if !stays && !runsAgain && !m.all[job.Offset].accepted && job.State != failedjobs.Expired { // checkEnd has those
+			gone[job.Offset] = true
+		}
+	}
+	counted := m.droppedByRetention + m.droppedByOperator + testutil.ToFloat64(m.losses.dropped) + testutil.ToFloat64(m.losses.droppedByOperator)
+	require.GreaterOrEqual(m.t, counted-m.counted, float64(len(gone)), "these jobs have left the list: %v", gone)
+	m.listed, m.counted = listed, counted
+}
+
+// deleteGroup tries to delete the group. If that is allowed, the group starts again at the log's end.
+func (m *model) deleteGroup() {
+	_, err := m.Delete(m.t.Context(), member.Group)
+	if len(m.listed) > 0 {
+		require.ErrorIs(m.t, err, coordinator.ErrFailedJobs)
+		return
+	}
+	require.NoError(m.t, err)
+	m.reset(int64(len(m.all)))
+}
+
+func (m *model) reset(start int64) {
+	require.NoError(m.t, m.Reset(m.t.Context(), member.Group, m.topic("jobs"), map[int32]int64{0: start}))
+	clear(m.held)
+	for offset := range m.all {
+		if int64(offset) >= start {
+			m.all[offset] = modelJob{}
+		} else {
+			m.all[offset].skipped = true
+		}
+	}
+}
+
+// deleteLetters deletes all dead letters: with their topic, which it creates again, by retention, or with their bookmark.
+func (m *model) deleteLetters() {
+	at := slices.IndexFunc(m.listed, func(job failedjobs.Job) bool { return job.Letter.Topic != "" })
+	if at < 0 {
+		return
+	}
+	topic := m.topic(m.listed[at].Letter.Topic)
+	switch m.random.IntN(3) {
+	case 0:
+		m.deleteTopic(topic.Name)
+		m.createTopic(topic.Name, topic.Overrides)
+	case 1:
+		_, err := m.store.DeleteRecords(m.t.Context(), backend.Partition{Topic: topic.ID}, m.listed[len(m.listed)-1].Letter.Offset+1)
+		require.NoError(m.t, err)
+	default:
+		require.NoError(m.t, m.store.DeleteOffsets(m.t.Context(), failedjobs.BookmarkGroup(member.Group, "jobs")))
+	}
+	for _, job := range m.listed[at:] {
+		m.all[job.Offset].skipped = true
 	}
 }
 
@@ -197,8 +279,9 @@ func (m *model) operate() {
 		switch {
 		case action == failedjobs.Drop && !isLetter:
 			j.dropped, j.finished = true, j.finished || err == nil
-		case action == failedjobs.Drop, job.State == failedjobs.Expired:
+		case action == failedjobs.Drop:
 			j.dropped = j.dropped || err == nil
+		case job.State == failedjobs.Expired:
 		default:
 			*j = modelJob{}
 		}
@@ -227,17 +310,20 @@ func (m *model) checkEnd() {
 		}
 		synctest.Wait()
 	}
+	time.Sleep(2 * letterCountInterval)
 	m.addCounts()
+	m.losses.flush()
+	require.EqualValues(m.t, m.droppedByOperator+m.droppedByRetention, loggedDrops(m.logs))
 	listed := map[int64]bool{}
 	jobs := m.failedJobs()
 	for _, job := range jobs {
-		listed[job.Offset] = true
+		listed[job.Offset] = job.State != failedjobs.Expired
 	}
 	require.EqualValues(m.t, len(jobs), m.OpenLetters(m.t.Context(), member.Group, "jobs")(0))
 	var byOperator, byRetention float64
 	for offset, job := range m.all {
 		switch {
-		case job.accepted, listed[int64(offset)]:
+		case job.accepted, job.skipped, listed[int64(offset)]:
 		case job.dropped:
 			byOperator++
 		default:

@@ -80,8 +80,9 @@ type Position struct {
 	Window []byte
 	Err    error
 
-	logStart  int64 // valid if End is
-	retryRoom int64 // see window.Window.RetryRoom
+	instance  uint64 // of the partition
+	logStart  int64  // valid if End is
+	retryRoom int64  // see window.Window.RetryRoom
 }
 
 // NoPosition returns the position of a group that has not begun if err is nil, and otherwise an
@@ -139,6 +140,7 @@ func (s *Service) Offsets(ctx context.Context, group string) ([]coordinator.Shar
 			openLetters[o.Topic] = s.OpenLetters(ctx, group, o.Topic)
 		}
 		o.StartOffset, o.Lag, o.FirstWaiting, o.End = position.Start, position.Lag, position.FirstWaiting, position.End
+		o.Instance = position.instance
 		o.Kept, o.Stopped, o.OpenLetters = position.Kept, position.Stopped, openLetters[o.Topic](o.Partition)
 	}
 	slices.SortFunc(offsets, func(a, b coordinator.ShareOffset) int {
@@ -148,8 +150,9 @@ func (s *Service) Offsets(ctx context.Context, group string) ([]coordinator.Shar
 }
 
 // Reset makes a group start again at an offset of each of some partitions of a topic, and forgets
-// what is in flight there. After a negative offset, share.auto.offset.reset applies again. As in
-// Kafka, a group that is new to the topic reads the other partitions from their first record.
+// what is in flight there. After a negative offset, share.auto.offset.reset applies again. That is refused
+// for a partition with failed jobs, and any other offset drops the kept jobs before it. As in Kafka,
+// a group that is new to the topic reads the other partitions from their first record.
 func (s *Service) Reset(ctx context.Context, group string, topic backend.Topic, starts map[int32]int64) error {
 	return s.Import(ctx, group, topic, starts, nil)
 }
@@ -157,6 +160,9 @@ func (s *Service) Reset(ctx context.Context, group string, topic backend.Topic, 
 // Import is Reset with a Position.Window from another cluster for some of the partitions. Such a window must begin at
 // its partition's start offset, and is cut at the log end offset.
 func (s *Service) Import(ctx context.Context, group string, topic backend.Topic, starts map[int32]int64, windows map[int32][]byte) error {
+	if err := s.checkRemovals(ctx, group, topic, starts); err != nil {
+		return err
+	}
 	size := topic.Partitions
 	if len(starts) < int(size) {
 		size = 0
@@ -184,38 +190,4 @@ func (s *Service) Import(ctx context.Context, group string, topic backend.Topic,
 		r.Starts[id] = start
 	}
 	return s.directory.reset(ctx, r)
-}
-
-// DeleteTopic forgets a group's state for one topic, and reports whether there was any.
-func (s *Service) DeleteTopic(ctx context.Context, group string, topic uuid.UUID) (existed bool, err error) {
-	return s.delete(ctx, group, func(id uuid.UUID) bool { return id == topic })
-}
-
-// Delete implements coordinator.SharePartitions.
-func (s *Service) Delete(ctx context.Context, group string) (existed bool, err error) {
-	return s.delete(ctx, group, func(uuid.UUID) bool { return true })
-}
-
-// delete removes a group's state and bookmarks for the topics that match. The bookmarks go first, because only the state
-// leads to them.
-func (s *Service) delete(ctx context.Context, group string, matches func(uuid.UUID) bool) (existed bool, _ error) {
-	ids, err := s.directory.partitionsOf(ctx, group)
-	if err != nil {
-		return false, err
-	}
-	seen := map[uuid.UUID]bool{}
-	for _, id := range ids {
-		if seen[id.Topic] || !matches(id.Topic) {
-			continue
-		}
-		seen[id.Topic] = true
-		topic, err := s.store.TopicByID(ctx, id.Topic)
-		if err == nil {
-			err = s.openLetters.bookmarks.delete(ctx, queue{group, topic.Name})
-		}
-		if err != nil && !isGone(err) {
-			return false, err
-		}
-	}
-	return s.directory.delete(ctx, group, matches)
 }

@@ -3,7 +3,6 @@ package share
 import (
 	"cmp"
 	"context"
-	"errors"
 	"maps"
 	"slices"
 	"strings"
@@ -14,7 +13,6 @@ import (
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/cluster"
 	"github.com/iggykafka/gateway/internal/groups/failedjobs"
-	"github.com/iggykafka/gateway/internal/groups/share/window"
 	"github.com/iggykafka/gateway/internal/storage"
 )
 
@@ -27,10 +25,13 @@ const (
 
 // openLetters knows the open dead letters of each queue. The bookmarks and the logs are the truth, and it only caches
 // an index of them. The requests that close letters all run on the controller, where it serializes them.
+// letterlosses.go counts the letters that leave the index in any other way.
 type openLetters struct {
 	log       partitionLog
 	bookmarks bookmarks
 	losses    *losses
+	// awaitsTopic reports whether a group has state for a topic that is missing, but may return.
+	awaitsTopic func(ctx context.Context, group string) (bool, error)
 	// total is the result of the latest countAll.
 	total atomic.Int64
 
@@ -48,8 +49,8 @@ type queueLetters struct {
 // letterIndexes has an index for each partition in which a queue has a bookmark.
 type letterIndexes map[backend.Partition]*letterIndex
 
-func newOpenLetters(log partitionLog, losses *losses) *openLetters {
-	return &openLetters{log: log, bookmarks: bookmarks{log.Backend}, losses: losses, queues: map[queue]*queueLetters{}}
+func newOpenLetters(log partitionLog, losses *losses, awaitsTopic func(context.Context, string) (bool, error)) *openLetters {
+	return &openLetters{log: log, bookmarks: bookmarks{log.Backend}, losses: losses, awaitsTopic: awaitsTopic, queues: map[queue]*queueLetters{}}
 }
 
 // with brings the indexes of a queue up to date, and calls use while no other call has them. The map is empty if the
@@ -95,16 +96,21 @@ func (o *openLetters) update(ctx context.Context, q queue, indexes letterIndexes
 	}
 	for id, x := range indexes {
 		mark, exists := marks[id]
-		if !exists {
-			o.reportIfTopicDeleted(ctx, q, id, x)
+		switch {
+		case !exists:
+			o.reportUnmarked(ctx, q, id, x)
+		case !mark.equal(x.bookmark):
+			o.reportMoved(q, x, mark)
+		case x.epoch == o.log.leaderEpoch(id):
+			continue
 		}
-		if !exists || !mark.equal(x.bookmark) || x.epoch != o.log.leaderEpoch(id) {
-			delete(indexes, id)
-		}
+		delete(indexes, id)
 	}
 	for id, mark := range marks {
 		if indexes[id] == nil {
-			indexes[id] = &letterIndex{bookmark: mark, epoch: o.log.leaderEpoch(id), scanned: mark.first}
+			indexes[id] = &letterIndex{
+				bookmark: mark, epoch: o.log.leaderEpoch(id), scanned: mark.first, copied: isMirror(ctx, o.log, id.Topic), counted: mark.expired,
+			}
 		}
 		if err := o.scan(ctx, q, id, indexes[id]); err != nil {
 			return err
@@ -119,7 +125,7 @@ func (o *openLetters) scan(ctx context.Context, q queue, id backend.Partition, x
 	if err != nil {
 		return err
 	}
-	o.reportDeleted(ctx, q, id, x.remove(window.Range{Last: bounds.Start - 1}))
+	o.reportDeleted(ctx, q, id, x, bounds.Start)
 	x.scanned = max(x.scanned, bounds.Start)
 	for x.scanned < bounds.End {
 		letters, next, err := readLetters(ctx, o.log, q, id, x.scanned)
@@ -129,33 +135,6 @@ func (o *openLetters) scan(ctx context.Context, q queue, id backend.Partition, x
 		x.add(letters, next)
 	}
 	return nil
-}
-
-// reportDeleted counts open letters that their topic has deleted. The source of a mirror has counted its own.
-func (o *openLetters) reportDeleted(ctx context.Context, q queue, id backend.Partition, deleted []letterRun) {
-	if len(deleted) == 0 || !cluster.IsController(o.log.gateways) || isMirror(ctx, o.log, id.Topic) {
-		return
-	}
-	for _, run := range deleted {
-		o.losses.drop(key{q.group, id}, lostLetters, run.Range)
-	}
-}
-
-// reportIfTopicDeleted counts the open letters of an index that has lost its bookmark, if their topic is gone while that of
-// their jobs remains.
-func (o *openLetters) reportIfTopicDeleted(ctx context.Context, q queue, id backend.Partition, x *letterIndex) {
-	if len(x.open) == 0 || !cluster.IsController(o.log.gateways) || !deletedTopics(ctx, o.log.Backend)(id.Topic) {
-		return
-	}
-	source, err := o.log.Topic(ctx, q.topic)
-	if isGone(err) || source.Config.MirrorSource != "" {
-		return
-	}
-	var letters int64
-	for _, run := range x.open {
-		letters += run.Len()
-	}
-	o.losses.dropLetterTopic(q, letters)
 }
 
 // counts returns the number of a queue's open letters by the partition of their originals.
@@ -182,7 +161,7 @@ func (o *openLetters) countAll(ctx context.Context, groups []string) error {
 	o.forgetAllBut(ctx, queues)
 	var total int64
 	for q := range queues {
-		n, countErr := o.countLive(ctx, q)
+		n, countErr := o.review(ctx, q)
 		total, err = total+n, cmp.Or(err, countErr)
 	}
 	if err != nil {
@@ -192,8 +171,7 @@ func (o *openLetters) countAll(ctx context.Context, groups []string) error {
 	return err
 }
 
-// forgetAllBut frees the indexes of all other queues. The controller first updates them once more, in case their
-// dead-letter topic has been deleted.
+// forgetAllBut frees the indexes of all other queues. The controller first counts what they have lost.
 func (o *openLetters) forgetAllBut(ctx context.Context, kept map[queue]bool) {
 	o.mu.Lock()
 	known := slices.Collect(maps.Keys(o.queues))
@@ -202,8 +180,8 @@ func (o *openLetters) forgetAllBut(ctx context.Context, kept map[queue]bool) {
 		if kept[q] {
 			continue
 		}
-		if cluster.IsController(o.log.gateways) {
-			_, _ = o.counts(ctx, q)
+		if cluster.IsController(o.log.gateways) && o.countLosses(ctx, q) != nil {
+			continue // the next call tries again
 		}
 		o.mu.Lock()
 		delete(o.queues, q)
@@ -238,21 +216,4 @@ func (o *openLetters) queuesOf(ctx context.Context, groups []string) (map[queue]
 		}
 	}
 	return queues, nil
-}
-
-// countLive returns the number of a queue's open letters, or 0 if its topic is gone or is a mirror, where nobody can
-// retry them.
-func (o *openLetters) countLive(ctx context.Context, q queue) (total int64, _ error) {
-	topic, err := o.log.Topic(ctx, q.topic)
-	if errors.Is(err, backend.ErrUnknownTopic) {
-		return 0, nil
-	}
-	if err != nil || topic.Config.MirrorSource != "" {
-		return 0, err
-	}
-	counts, err := o.counts(ctx, q)
-	for _, n := range counts {
-		total += n
-	}
-	return total, err
 }

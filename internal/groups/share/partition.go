@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"fmt"
 	"math"
+	"math/rand/v2"
 	"strconv"
 	"strings"
 	"sync"
@@ -48,6 +49,8 @@ type partition struct {
 	// topicSize is how many partitions the topic had when the group began to read it, or 0 if it
 	// began with offsets for only some. Partitions from that index on start at their first record.
 	topicSize int32
+	// instance is a random number; see coordinator.ShareOffset.Instance.
+	instance uint64
 	// stored is set once the start offset is stored. Before that, a crash could move it past
 	// records that have been delivered.
 	stored atomic.Bool
@@ -84,7 +87,8 @@ type partition struct {
 func newPartition(k key, topicSize, leaderEpoch int32, w *window.Window) *partition {
 	return &partition{
 		key: k, topicSize: topicSize, leaderEpoch: leaderEpoch, window: w,
-		reading: make(chan struct{}, 1), lettering: make(chan struct{}, 1),
+		instance: rand.Uint64(), // #nosec G404 -- it is no secret
+		reading:  make(chan struct{}, 1), lettering: make(chan struct{}, 1),
 	}
 }
 

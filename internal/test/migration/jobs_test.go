@@ -2,6 +2,7 @@ package migration
 
 import (
 	"fmt"
+	"math/rand/v2"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -142,13 +143,7 @@ func TestADeadLetterTopicIsPromotedOnlyWithItsJobs(t *testing.T) {
 		t.Run(letters, func(t *testing.T) {
 			p := sameOrders(t)
 			if letters == "dlq.named" {
-				_, err := p.source.Admin.CreateTopic(t.Context(), 1, 1, map[string]*string{"errors.deadletterqueue.group.enable": new("true")}, letters)
-				require.NoError(t, err)
-				_, err = (&kmsg.IncrementalAlterConfigsRequest{Resources: []kmsg.IncrementalAlterConfigsRequestResource{{
-					ResourceType: kmsg.ConfigResourceTypeGroupConfig, ResourceName: "workers",
-					Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{{Name: "errors.deadletterqueue.topic.name", Value: &letters}},
-				}}}).RequestWith(t.Context(), p.source.Client)
-				require.NoError(t, err)
+				nameLetterTopic(t, p.source, letters)
 			}
 			work(t, p.source, map[int64]kgo.AckStatus{1: kgo.AckReject, 2: kgo.AckRelease})
 			awaitFailed(t, p.source, "1 dead-letter")
@@ -165,4 +160,85 @@ func TestADeadLetterTopicIsPromotedOnlyWithItsJobs(t *testing.T) {
 			awaitFailed(t, p.target, "1 dead-letter", "2 dead-letter")
 		})
 	}
+}
+
+// nameLetterTopic creates a dead-letter topic, and gives it to the group workers.
+func nameLetterTopic(t *testing.T, side *migratetest.Side, letters string) {
+	_, err := side.Admin.CreateTopic(t.Context(), 1, 1, map[string]*string{"errors.deadletterqueue.group.enable": new("true")}, letters)
+	require.NoError(t, err)
+	_, err = (&kmsg.IncrementalAlterConfigsRequest{Resources: []kmsg.IncrementalAlterConfigsRequestResource{{
+		ResourceType: kmsg.ConfigResourceTypeGroupConfig, ResourceName: "workers",
+		Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{{Name: "errors.deadletterqueue.topic.name", Value: &letters}},
+	}}}).RequestWith(t.Context(), side.Client)
+	require.NoError(t, err)
+}
+
+func TestLettersInAnUnselectedTopicNeedConsent(t *testing.T) {
+	p := sameOrders(t)
+	p.options.Selection = migrate.Selection{TopicPatterns: []string{"orders"}}
+	nameLetterTopic(t, p.source, "dlq.named")
+	work(t, p.source, map[int64]kgo.AckStatus{1: kgo.AckReject})
+	awaitFailed(t, p.source, "1 dead-letter")
+	p.run()
+	require.ErrorContains(t, p.status().Ready(migrate.StepConsumers), "has 1 open dead letters")
+	require.Contains(t, p.refusedFinish(), "has 1 open dead letters")
+
+	p.options.Selection.TopicPatterns = []string{"orders", "dlq.named"}
+	p.run()
+	p.mustFinish()
+	awaitFailed(t, p.target, "1 dead-letter")
+}
+
+// TestNoStepOfAMigrationLosesAFailedJob retries jobs on the source before and after the workers switch, with runs in
+// between. Each job must have run again on one side, or be listed on the target.
+func TestNoStepOfAMigrationLosesAFailedJob(t *testing.T) {
+	for seed := range uint64(6) {
+		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
+			random := rand.New(rand.NewPCG(seed, 0)) // #nosec G404 -- seeded
+			p := sameOrders(t)
+			if seed%2 == 1 {
+				nameLetterTopic(t, p.source, "dlq.named")
+			}
+			work(t, p.source, map[int64]kgo.AckStatus{1: kgo.AckReject, 3: kgo.AckReject, 5: kgo.AckReject, 7: kgo.AckReject})
+			awaitFailed(t, p.source, "1 dead-letter", "3 dead-letter", "5 dead-letter", "7 dead-letter")
+			var ran []int64
+			leave, switchAt := func() {}, random.IntN(4)
+			for step, i := range random.Perm(4) {
+				if step == switchAt {
+					p.run()
+					require.NoError(t, p.status().Ready(migrate.StepConsumers))
+					leave = joinWorkers(t, p.target)
+				}
+				_, err := retry(t, p.source, failedjobs.One(failedjobs.ID{Topic: "orders", Offset: int64(2*i + 1)}))
+				require.NoError(t, err)
+				if step < switchAt && random.IntN(2) == 0 {
+					ran = append(ran, work(t, p.source, nil)...)
+				}
+				if random.IntN(2) == 0 {
+					p.run()
+				}
+			}
+			p.run()
+			for _, g := range p.status().Groups {
+				require.False(t, failedjobs.IsBookmarkGroup(g.Name))
+			}
+			p.mustFinish()
+			leave()
+			_, err := retry(t, p.target, failedjobs.All("orders"))
+			require.NoError(t, err)
+			require.ElementsMatch(t, []int64{1, 3, 5, 7}, append(ran, work(t, p.target, nil)...))
+		})
+	}
+}
+
+// joinWorkers adds a member to the group workers, which fetches nothing.
+func joinWorkers(t *testing.T, side *migratetest.Side) (leave func()) {
+	heartbeat := func(epoch int32) {
+		req := kmsg.ShareGroupHeartbeatRequest{GroupID: "workers", MemberID: "idle", MemberEpoch: epoch, SubscribedTopicNames: []string{"orders"}}
+		resp, err := req.RequestWith(t.Context(), side.Client)
+		require.NoError(t, err)
+		require.Zero(t, resp.ErrorCode)
+	}
+	heartbeat(0)
+	return func() { heartbeat(-1) }
 }

@@ -162,6 +162,7 @@ func (a *assessor) assessBothSides(verdict *Verdict) {
 	for _, group := range a.Snapshot.Groups {
 		verdict.Groups = append(verdict.Groups, a.assessGroup(group))
 	}
+	verdict.Groups = foldBookmarks(a.Snapshot.Groups, verdict.Groups)
 	verdict.CommitsAsOf = a.correctTime(a.commitsAsOf())
 	a.checkSelection()
 	a.checkGroupListing()

@@ -148,6 +148,8 @@ func (a *assessor) whyUnsafeOnTarget(group *observe.Group) string {
 		howToGetSourceOffsets = "no run copies those after a promotion, so reset it on the target"
 	}
 	switch {
+	case group.Bookmarks.HaveSwitched(): // at worst, the target lists jobs that the source has closed
+		return ""
 	case a.activeOnSource[group.Name]:
 		return "it has members on the source too"
 	case slices.ContainsFunc(group.Offsets, func(o observe.Offset) bool { return !targetHasReached(o) }):
@@ -172,6 +174,9 @@ func (a *assessor) checkSkipped(group *observe.Group, verdict *Group) {
 	}
 	skip := func(why string) {
 		verdict.Problems = append(verdict.Problems, newProblem(CommitsSkipped, severity, group.Subject(), "%s", why))
+	}
+	if group.Bookmarks.HaveSwitched() { // their share group has the warning
+		return
 	}
 	if group.ActiveOnTarget() {
 		skip(ActiveOnTargetMessage)

@@ -10,6 +10,7 @@ import (
 
 // This file refuses a switch after which a share group would run finished jobs again, or lose track of failed ones. That
 // happens where only its start offsets are copied: from or to Kafka or an older gateway, and with translated offsets.
+// Open letters also stay behind if their dead-letter topic is not selected.
 
 // jobRisk is one way in which a switch can harm the jobs of a share group.
 type jobRisk struct {
@@ -35,7 +36,7 @@ var jobRisks = []jobRisk{{
 	count:     func(o observe.Offset) int64 { return o.LettersLeftBehind },
 	counted:   "has %d open dead letters, whose jobs the target could not list or retry",
 	uncounted: "may have open dead letters, whose jobs the target could not list or retry",
-	remedy:    "run groups retry or groups drop on the source",
+	remedy:    "run groups retry or groups drop on the source, copy their dead-letter topic with the same offsets",
 	accepted:  "its dead letters are not open on the target",
 }}
 

@@ -1,8 +1,11 @@
 package assess
 
 import (
+	"slices"
+
 	"github.com/iggykafka/gateway/core/topicname"
 	"github.com/iggykafka/gateway/internal/groups/failedjobs"
+	"github.com/iggykafka/gateway/internal/replication/engine/observe"
 )
 
 // holdLettersWithTheirJobs keeps a dead-letter topic a mirror for as long as a topic of its jobs cannot be finished. Workers
@@ -37,4 +40,31 @@ func (a *assessor) letterTopicsByJobTopic() map[string][]string {
 		}
 	}
 	return found
+}
+
+// foldBookmarks makes the verdict on each group of bookmarks a part of that on its share group, which is the one that an
+// operator knows. verdicts has one entry for each of groups.
+func foldBookmarks(groups []*observe.Group, verdicts []Group) []Group {
+	indexOf := make(map[*observe.Group]int, len(groups))
+	for i, group := range groups {
+		indexOf[group] = i
+	}
+	folded := map[string]bool{}
+	for i, group := range groups {
+		if group.Bookmarks == nil {
+			continue
+		}
+		own := verdicts[i]
+		at, hasOwner := indexOf[group.Bookmarks.Owner]
+		folded[own.Name] = hasOwner || own.Safe && len(own.Problems) == 0
+		if !hasOwner {
+			continue
+		}
+		owner := &verdicts[at]
+		owner.Problems = append(owner.Problems, own.Problems...)
+		if !own.Safe && (owner.Safe || !group.Known()) {
+			owner.markUnsafe(own.State, "for its dead letters: "+own.Detail)
+		}
+	}
+	return slices.DeleteFunc(verdicts, func(g Group) bool { return folded[g.Name] })
 }

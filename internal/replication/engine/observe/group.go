@@ -23,6 +23,8 @@ type Group struct {
 	Changelogs []string
 	// Share is nil unless it is a share group. The Offsets of such a group are its share-partition start offsets.
 	Share *ShareGroup
+	// Bookmarks is nil unless the group's commits say which dead letters of a share group are open.
+	Bookmarks *Bookmarks
 	// HasSourceMembers and HasTargetMembers are true if the group has members on that side.
 	HasSourceMembers, HasTargetMembers bool
 	// HasOwnTargetOffset is true if the group has an offset on the target that no run has written, so its consumers or
@@ -47,6 +49,18 @@ type ShareGroup struct {
 	// offsets, because the target may allow only one kind for an ID.
 	HidesCommits bool
 }
+
+// Bookmarks says whose dead letters the commits of a group keep open.
+type Bookmarks struct {
+	Owner    *Group // nil if neither side has the share group
+	JobTopic string
+	// Switched is set if the target has the bookmarks, and no run copies the owner's windows any more. A letter that the
+	// source closes must then stay open on the target, whose window lacks the retried job.
+	Switched bool
+}
+
+// HaveSwitched returns Switched. b may be nil.
+func (b *Bookmarks) HaveSwitched() bool { return b != nil && b.Switched }
 
 // WhyIncomplete returns what the operator has to correct before all of the group can be copied, or "". s may be nil.
 func (s *ShareGroup) WhyIncomplete() string {
@@ -111,7 +125,9 @@ const GroupSubjectPrefix = "group "
 func (g *Group) Subject() string { return GroupSubjectPrefix + g.Name }
 
 // ActiveOnTarget reports whether the group is in use on the target. Its offsets there then do not count as copied by a run.
-func (g *Group) ActiveOnTarget() bool { return g.HasTargetMembers || g.HasOwnTargetOffset }
+func (g *Group) ActiveOnTarget() bool {
+	return g.HasTargetMembers || g.HasOwnTargetOffset || g.Bookmarks.HaveSwitched()
+}
 
 // Reads reports whether the group has an offset for a topic.
 func (g *Group) Reads(topic string) bool {

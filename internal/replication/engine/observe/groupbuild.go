@@ -45,6 +45,7 @@ func (r *groupRetriever) setGroups(ctx context.Context, snapshot *Snapshot, offs
 		}
 		all = append(all, group)
 	}
+	linkBookmarks(all)
 	return all, nil
 }
 
@@ -78,7 +79,7 @@ func (r *groupRetriever) buildGroup(ctx context.Context, snapshot *Snapshot, nam
 	}
 	if group.Share != nil {
 		group.decideOnWindows(snapshot, source.Share, target.Share)
-		if err := r.countLettersLeftBehind(ctx, snapshot, group, source.Share); err != nil {
+		if err := r.countLettersLeftBehind(ctx, snapshot, group, offsets.source); err != nil {
 			return nil, err
 		}
 	}

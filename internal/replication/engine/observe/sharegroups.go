@@ -21,10 +21,44 @@ import (
 //	a first failure  commits the bookmark, writes the letter, and then finishes the job in the window
 //	a retry          reopens the job in the window, and then moves the bookmark past its letter
 //
-// So the bookmarks are read before the windows, and those that are new by then are added afterwards.
+// So the bookmarks are read before the windows, and those that are new by then are added afterwards. No list of groups
+// has the bookmarks, so the first reading finds them only through the windows, and then reads both again.
 
-// sourceOffsets reads the offsets of the named groups, and of the bookmark groups that it finds meanwhile.
+// sourceOffsets reads the offsets of the named groups, and of their bookmarks.
 func (r *groupRetriever) sourceOffsets(ctx context.Context, snapshot *Snapshot, names []string) (map[string]cluster.GroupOffsets, error) {
+	all, err := r.readInOrder(ctx, snapshot, names)
+	if err != nil {
+		return nil, err
+	}
+	var outOfOrder []string
+	for id, owner := range bookmarkOwners(snapshot, all) {
+		_, found := all[id]
+		if _, readFirst := slices.BinarySearch(names, id); found && !readFirst {
+			outOfOrder = append(outOfOrder, id, owner)
+		}
+	}
+	if len(outOfOrder) == 0 {
+		return all, nil
+	}
+	reread, err := r.readInOrder(ctx, snapshot, union(outOfOrder, bookmarksOf(all, outOfOrder)))
+	maps.Copy(all, reread)
+	return all, err
+}
+
+// bookmarksOf returns the bookmark groups in all that belong to some share groups.
+func bookmarksOf(all map[string]cluster.GroupOffsets, owners []string) (ids []string) {
+	owners = union(owners)
+	for id := range all {
+		owner, _, isBookmark := failedjobs.OwnerOfBookmarks(id)
+		if _, wanted := slices.BinarySearch(owners, owner); isBookmark && wanted {
+			ids = append(ids, id)
+		}
+	}
+	return ids
+}
+
+// readInOrder reads the bookmarks among the named groups, then the other groups, and then the new bookmarks of those.
+func (r *groupRetriever) readInOrder(ctx context.Context, snapshot *Snapshot, names []string) (map[string]cluster.GroupOffsets, error) {
 	isOther := func(name string) bool { return !failedjobs.IsBookmarkGroup(name) }
 	all, err := r.source.offsets(ctx, slices.DeleteFunc(slices.Clone(names), isOther), nil)
 	if err != nil {
@@ -38,9 +72,8 @@ func (r *groupRetriever) sourceOffsets(ctx context.Context, snapshot *Snapshot, 
 	return all, r.addNewBookmarks(ctx, snapshot, all)
 }
 
-// addNewBookmarks reads the bookmarks of all share groups again. It gives a share group an error if they cannot be
-// copied together with its windows.
-func (r *groupRetriever) addNewBookmarks(ctx context.Context, snapshot *Snapshot, all map[string]cluster.GroupOffsets) error {
+// bookmarkOwners returns the share groups by the IDs that their selected bookmarks would have.
+func bookmarkOwners(snapshot *Snapshot, all map[string]cluster.GroupOffsets) map[string]string {
 	owners := map[string]string{}
 	for name, offsets := range all {
 		for topic := range offsets.OffsetResponses {
@@ -49,6 +82,13 @@ func (r *groupRetriever) addNewBookmarks(ctx context.Context, snapshot *Snapshot
 			}
 		}
 	}
+	return owners
+}
+
+// addNewBookmarks reads the bookmarks of all share groups again. It gives a share group an error if they cannot be
+// copied together with its windows.
+func (r *groupRetriever) addNewBookmarks(ctx context.Context, snapshot *Snapshot, all map[string]cluster.GroupOffsets) error {
+	owners := bookmarkOwners(snapshot, all)
 	later, err := r.source.FetchOffsets(ctx, slices.Collect(maps.Keys(owners)), nil)
 	for id, bookmarks := range later {
 		earlier := all[id]
@@ -105,9 +145,18 @@ func (g *Group) decideOnWindows(snapshot *Snapshot, source, target cluster.Share
 }
 
 // countLettersLeftBehind sets Offset.LettersLeftBehind. Translated offsets leave all open letters behind, because a letter
-// names its job by the source's offset. It returns only a fatal error.
-func (r *groupRetriever) countLettersLeftBehind(ctx context.Context, snapshot *Snapshot, g *Group, source cluster.ShareProgress) error {
-	if snapshot.SameOffsets || !source.KnowsWindows { // Kafka and older gateways have no open letters
+// names its job by the source's offset. So does a selection without their dead-letter topic. It returns only a fatal error.
+func (r *groupRetriever) countLettersLeftBehind(ctx context.Context, snapshot *Snapshot, g *Group, source map[string]cluster.GroupOffsets) error {
+	leavesLetters := func(o Offset) bool {
+		for topic := range source[failedjobs.BookmarkGroup(g.Name, o.Partition.Topic)].OffsetResponses {
+			if snapshot.Topic(topic) == nil {
+				return true
+			}
+		}
+		return !snapshot.SameOffsets
+	}
+	// Kafka and older gateways have no open letters.
+	if !source[g.Name].Share.KnowsWindows || !slices.ContainsFunc(g.Offsets, leavesLetters) {
 		return nil
 	}
 	counts, err := failedjobs.Client{Requestor: r.source.Client}.Counts(ctx, g.Name)
@@ -120,10 +169,33 @@ func (r *groupRetriever) countLettersLeftBehind(ctx context.Context, snapshot *S
 	}
 	for i := range g.Offsets {
 		o := &g.Offsets[i]
-		o.LettersLeftBehind = open[o.Partition]
-		if err != nil {
+		switch {
+		case !leavesLetters(*o):
+		case err != nil:
 			o.LettersLeftBehind = UnknownJobs
+		default:
+			o.LettersLeftBehind = open[o.Partition]
 		}
 	}
 	return nil
+}
+
+// linkBookmarks sets Group.Bookmarks for the groups that hold bookmarks.
+func linkBookmarks(groups []*Group) {
+	byName := make(map[string]*Group, len(groups))
+	for _, g := range groups {
+		byName[g.Name] = g
+	}
+	for _, g := range groups {
+		name, topic, isBookmark := failedjobs.OwnerOfBookmarks(g.Name)
+		if !isBookmark {
+			continue
+		}
+		g.Bookmarks = &Bookmarks{Owner: byName[name], JobTopic: topic}
+		isPromoted := func(o Offset) bool { return o.Partition.Topic == topic && o.TopicPromoted }
+		isMissing := func(o Offset) bool { return o.Target.At < 0 }
+		if owner := byName[name]; owner != nil && !slices.ContainsFunc(g.Offsets, isMissing) {
+			g.Bookmarks.Switched = owner.ActiveOnTarget() || slices.ContainsFunc(owner.Offsets, isPromoted)
+		}
+	}
 }

@@ -74,7 +74,7 @@ func (c *Copier) Sync(ctx context.Context, snapshot *observe.Snapshot, jobs []*c
 			due.dropRewinds()
 		}
 	}
-	if err := c.write(ctx, snapshot, groups, due); err != nil {
+	if err := c.writeInOrder(ctx, snapshot, groups, due); err != nil {
 		return err
 	}
 	if err := c.remove(ctx, snapshot, removals); err != nil {
