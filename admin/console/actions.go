@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/iggykafka/gateway/admin/internal/viewer"
+	"github.com/iggykafka/gateway/coordinator"
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/internal/groups/failedjobs"
 	"github.com/iggykafka/gateway/internal/protocol"
@@ -57,7 +58,7 @@ func allActions(topics topicActions, groups groupActions, records recordActions)
 		{menuItem{"edit-configs", "Edit configs", "topic", kmsg.ACLOperationAlterConfigs}, topics.loadConfigs, topics.editConfigs, topics.reportConfigs},
 		{menuItem{"add-partitions", "Add partitions", "topic", kmsg.ACLOperationAlter}, topics.loadTopic, (*actionPage).addPartitions, reportPartitions},
 		{menuItem{"empty-topic", "Empty the topic", "topic", kmsg.ACLOperationDelete}, topics.loadEmpty, (*actionPage).emptyTopic, reportEmptied},
-		{menuItem{"delete-topic", "Delete the topic", "topic", kmsg.ACLOperationDelete}, topics.loadTopic, (*actionPage).deleteTopic, topics.reportDeleted},
+		{menuItem{"delete-topic", "Delete the topic", "topic", kmsg.ACLOperationDelete}, topics.loadDelete, (*actionPage).deleteTopic, topics.reportDeleted},
 		{menuItem{resetPath, "Reset offsets", "group", read}, groups.loadReset, (*actionPage).resetOffsets, reportReset},
 		{menuItem{"skip-record", "Skip a record", "group", ofRecord}, groups.loadSkip, (*actionPage).skipRecord, groups.reportSkipped},
 		{menuItem{retryPath, "Retry failed jobs", "group", ofRecord}, groups.loadJobs(failedjobs.Retry), (*actionPage).changeJobs, reportJobs(failedjobs.Retry, "retried")},
@@ -91,6 +92,8 @@ type actionPage struct {
 	Group   groupPage
 	Reset   resetPlan
 	Jobs    *jobPlan
+	// DroppedJobs is how many failed jobs a deletion drops, or −1 if that is unknown.
+	DroppedJobs int64
 	// Source is the record that is sent again or edited, if there is one.
 	Source  *sourceRecord
 	Schemas topicSchemas
@@ -191,7 +194,7 @@ func (p *actionPage) status() int {
 		return http.StatusOK
 	case isAny(p.Problem, kerr.ThrottlingQuotaExceeded):
 		return http.StatusTooManyRequests
-	case p.Question() != nil, isAny(p.Problem, errFormUsed, errFormExpired, errOtherTopic, errGroupMoved, errJobsChanged, errNotOriginal):
+	case p.Question() != nil, isAny(p.Problem, errFormUsed, errFormExpired, errOtherTopic, errGroupMoved, errJobsChanged, errNotOriginal, coordinator.ErrFailedJobs):
 		return http.StatusConflict
 	case p.Uncertain(), isAny(p.Problem, backend.ErrUnavailable), kerr.IsRetriable(p.Problem):
 		return http.StatusServiceUnavailable

@@ -11,7 +11,7 @@ import (
 
 var (
 	errOtherTopic = errors.New("the topic was deleted and created again after this form was opened, so nothing was done; the form is now for the new topic")
-	errGroupMoved = errors.New("the group's offsets or their topics have changed since this form was opened, so nothing was done; check the form again")
+	errGroupMoved = errors.New("the group, its offsets or their topics have changed since this form was opened, so nothing was done; check the form again")
 )
 
 // basis is the state that a form has shown, and on which its user has decided. The form carries a digest of it. A
@@ -29,11 +29,12 @@ func (b *basis) add(changed error, facts ...string) {
 // addTopic ties the form to the topic that has a name now.
 func (b *basis) addTopic(t backend.Topic) { b.add(errOtherTopic, t.ID.String()) }
 
-// addPositions ties the form to a group's offsets, and to the IDs of their topics.
+// addPositions ties the form to a group's offsets, and to the IDs of their topics. A new group with the same ID can
+// reach the same offsets, but it commits them at another time, or has other share partitions.
 func (b *basis) addPositions(g groupPage, rows []offsetRow) {
 	facts := []string{fmt.Sprint(g.isShare())}
 	for _, row := range rows {
-		facts = append(facts, fmt.Sprint(row.Partition, row.Offset))
+		facts = append(facts, fmt.Sprint(row.Partition, row.Offset, row.At.UnixMilli(), row.instance))
 	}
 	b.add(errGroupMoved, facts...)
 }

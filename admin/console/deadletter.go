@@ -11,6 +11,7 @@ import (
 
 	"github.com/iggykafka/gateway/admin/internal/browse"
 	"github.com/iggykafka/gateway/admin/internal/viewer"
+	"github.com/iggykafka/gateway/internal/groups/failedjobs"
 	"github.com/iggykafka/gateway/internal/groups/groupconfig"
 	"github.com/iggykafka/gateway/internal/topics/deadletter"
 )
@@ -25,10 +26,15 @@ type origin struct {
 	original url.Values // the query of Link
 	// Copied is false for a letter that only reports its original, and has neither key nor value.
 	Copied bool
+	// Group is the share group that has written the letter, if any, and job is the original as TOPIC:PARTITION:OFFSET.
+	Group, job string
 }
 
 // timestampHeader has the timestamp of the original, in the dead letters of the gateway's share groups.
 const timestampHeader = "__dlq.errors.timestamp"
+
+// groupHeader names the share group of a dead letter.
+const groupHeader = "__dlq.errors.group"
 
 // With one of these parameters, a link to an original passes on its timestamp, or else that of its dead letter.
 const (
@@ -62,7 +68,9 @@ func originOf(ctx context.Context, e browse.Entry) *origin {
 	if index := headerNumber(lastHeader(e, prefix+"partition")); index >= 0 && index <= math.MaxInt32 {
 		o.Partition = int32(index)
 	}
+	o.Group = string(lastHeader(e, groupHeader))
 	if offset := headerNumber(lastHeader(e, prefix+"offset")); offset >= 0 && o.Partition >= 0 && viewer.May(ctx, read, viewer.Topic(topic)) {
+		o.job = failedjobs.ID{Topic: topic, Partition: o.Partition, Offset: offset}.String()
 		o.original = recordQuery(topic, o.Partition, offset)
 		if exact := headerNumber(lastHeader(e, timestampHeader)); exact >= 0 {
 			o.original.Set(originalTime, strconv.FormatInt(exact, 10))
@@ -91,6 +99,14 @@ func (o *origin) retries(ctx context.Context, letter url.Values) []actionLink {
 		// In the form "produce", name is the topic to write to, and source is that of the record from which it starts.
 		{Label: "Edit and send " + label, Link: linkWith("produce", record, "source", record.Get("name"), "name", o.Topic)},
 	}
+}
+
+// retryLink returns the form that retries a share group's job and closes its letter, or "" if the user may not open it.
+func (o *origin) retryLink(ctx context.Context) string {
+	if o.Group == "" || o.job == "" || !viewer.May(ctx, read, viewer.Group(o.Group)) {
+		return ""
+	}
+	return linkWith(retryPath, url.Values{"name": {o.Group}, "job": {o.job}})
 }
 
 // deadLetterTopic returns the topic that receives a share group's dead letters, if the user may read it.

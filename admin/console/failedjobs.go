@@ -5,8 +5,10 @@ import (
 	"net/http"
 	"net/url"
 	"slices"
+	"sync/atomic"
 
 	"github.com/iggykafka/gateway/admin/internal/viewer"
+	"github.com/iggykafka/gateway/core/lists"
 	"github.com/iggykafka/gateway/internal/groups/failedjobs"
 )
 
@@ -45,6 +47,38 @@ func failuresIn(positions []offsetRow) (sum failedjobs.Counts) {
 		sum = sum.Plus(row.failed)
 	}
 	return sum
+}
+
+// jobsInTopic returns how many failed jobs have their records or dead letters in a topic, or −1 if that is unknown. It
+// counts those of the groups that the user may describe.
+func (gr groupReader) jobsInTopic(ctx context.Context, topic string) int64 {
+	if gr.jobSource() == nil {
+		return 0
+	}
+	ctx, cancel := context.WithTimeout(ctx, lagTimeout)
+	defer cancel()
+	groups, err := gr.shares.Groups(ctx)
+	if err != nil {
+		return -1
+	}
+	groups = viewer.Filter(ctx, groups, viewer.Group)
+	var total atomic.Int64
+	err = each(ctx, len(groups), func(ctx context.Context, i int) error {
+		rows, err := gr.sharePositions(ctx, groups[i])
+		if err != nil {
+			return err
+		}
+		counts := lists.Map(rows, func(row offsetRow) failedjobs.PartitionCounts {
+			return failedjobs.PartitionCounts{Topic: row.Topic, Partition: row.Partition.Index, Counts: row.failed}
+		})
+		jobs, err := failedjobs.InTopic(ctx, gr.jobSource(), groups[i], counts, topic)
+		total.Add(jobs)
+		return err
+	})
+	if err != nil {
+		return -1
+	}
+	return total.Load()
 }
 
 // listJobs returns the rows of the selected jobs from one index up to another.

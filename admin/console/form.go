@@ -13,6 +13,7 @@ import (
 
 	"github.com/iggykafka/gateway/admin/internal/userclient"
 	"github.com/iggykafka/gateway/admin/internal/viewer"
+	"github.com/iggykafka/gateway/coordinator"
 	"github.com/iggykafka/gateway/core/security"
 )
 
@@ -41,6 +42,8 @@ func (f form) build(ctx context.Context, r *http.Request) (any, error) {
 		return p, nil
 	case unreadable != nil:
 		return f.withProblem(ctx, r, p, fmt.Errorf("the form cannot be read: %w", unreadable))
+	case p.Submitted && f.Path == resetPath && asksForPreview(query, p.Form):
+		return previewOf(p.Name, p.Form), nil
 	case p.Submitted:
 		return f.submit(ctx, r, p)
 	case isOutcome(f.Path, query):
@@ -55,8 +58,9 @@ func (f form) build(ctx context.Context, r *http.Request) (any, error) {
 
 func (f form) withProblem(ctx context.Context, r *http.Request, p *actionPage, problem error) (any, error) {
 	err := f.load(ctx, r, p)
+	hasFailedJobs := errors.Is(p.Problem, coordinator.ErrFailedJobs)
 	p.Problem = problem
-	if isAny(problem, kerr.UnknownMemberID, kerr.NonEmptyGroup) && p.Group.Members == 0 {
+	if isAny(problem, kerr.UnknownMemberID, kerr.NonEmptyGroup) && p.Group.Members == 0 && !hasFailedJobs {
 		p.Problem = errMembersStopped
 	}
 	return p, err

@@ -14,7 +14,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/iggykafka/gateway/admin/internal/viewer"
+	"github.com/iggykafka/gateway/coordinator"
 	"github.com/iggykafka/gateway/core/backend"
+	"github.com/iggykafka/gateway/core/groupapi"
 	"github.com/iggykafka/gateway/internal/groups/failedjobs"
 	"github.com/iggykafka/gateway/internal/groups/reset"
 	"github.com/iggykafka/gateway/internal/util/parse"
@@ -39,7 +41,17 @@ func (ga groupActions) loadDelete(ctx context.Context, r *http.Request, p *actio
 	stored := slices.DeleteFunc(p.Reset.positions, func(row offsetRow) bool { return row.Offset < 0 })
 	p.Reset.Topics = topicsOf(stored)
 	p.Basis.addPositions(p.Group, stored)
-	return err
+	if err != nil {
+		return err
+	}
+	if refusal := groupapi.CheckDeletion(ctx, ga.groups.shares, p.Name); errors.Is(refusal, coordinator.ErrFailedJobs) {
+		p.Problem = refusal
+	} else if failed := failuresIn(stored); failed.OpenLetters < 0 {
+		p.DroppedJobs = -1
+	} else {
+		p.DroppedJobs = failed.Kept + failed.OpenLetters // those of a mirror
+	}
+	return nil
 }
 
 // topicsOf returns the topics of sorted positions, without those that were deleted.
@@ -56,11 +68,11 @@ func (p *actionPage) deleteGroup(ctx context.Context, client kmsg.Requestor) err
 	if err := p.confirm(); err != nil {
 		return err
 	}
-	resp, err := (&kmsg.DeleteGroupsRequest{Version: 2, Groups: []string{p.Name}}).RequestWith(ctx, client)
+	resp, err := (&kmsg.DeleteGroupsRequest{Version: 3, Groups: []string{p.Name}}).RequestWith(ctx, client)
 	if err != nil {
 		return err
 	}
-	return resultOf(resp.Groups, func(g kmsg.DeleteGroupsResponseGroup) (int16, *string) { return g.ErrorCode, nil })
+	return resultOf(resp.Groups, func(g kmsg.DeleteGroupsResponseGroup) (int16, *string) { return g.ErrorCode, g.ErrorMessage })
 }
 
 // resetPlan is the preview of a reset. Its form submits the new offsets of its rows, so that
@@ -88,6 +100,28 @@ func (ga groupActions) loadReset(ctx context.Context, r *http.Request, p *action
 	}
 	p.Reset.Effect = ga.resetEffect(ctx, p)
 	return nil
+}
+
+// resetFields are the fields that choose what a reset previews.
+var resetFields = []string{"topic", "partition", "to", "value"}
+
+// asksForPreview reports whether the post of a reset's form needs a new preview instead: the user has asked for one, or has
+// changed the fields since the preview in the URL. A script posts only the offsets.
+func asksForPreview(previewed, posted url.Values) bool {
+	changed := func(field string) bool { return posted.Has(field) && posted.Get(field) != previewed.Get(field) }
+	return posted.Has("preview") || slices.ContainsFunc(resetFields, changed)
+}
+
+// previewOf leads to the preview for the fields of a post.
+func previewOf(group string, posted url.Values) redirect {
+	query := url.Values{"name": {group}}
+	for _, field := range resetFields {
+		query.Set(field, posted.Get(field))
+	}
+	if !posted.Has("preview") {
+		query.Set("changed", "1")
+	}
+	return redirect(Root + resetPath + "?" + query.Encode())
 }
 
 // readable returns the positions in the topics that the user may read, as any change of a group requires.

@@ -85,7 +85,7 @@ func (gr groupReader) sharePositions(ctx context.Context, group string) ([]offse
 	rows := make([]offsetRow, len(offsets))
 	for i, o := range offsets {
 		rows[i] = offsetRow{
-			Topic: o.Topic, Partition: backend.Partition{Topic: o.TopicID, Index: o.Partition}, Offset: o.StartOffset, Lag: o.Lag, shared: true,
+			Topic: o.Topic, Partition: backend.Partition{Topic: o.TopicID, Index: o.Partition}, Offset: o.StartOffset, Lag: o.Lag, shared: true, instance: o.Instance,
 			failed:  failedjobs.Counts{Kept: o.Kept, OpenLetters: o.OpenLetters, Stopped: o.Stopped},
 			waiting: lag.SharePosition(group, o),
 		}

@@ -35,8 +35,10 @@ const (
 var (
 	errJobsChanged = errors.New("the failed jobs have changed since this form was opened, so nothing was done; check the form again, " +
 		"or use the commands groups retry and groups drop while jobs keep failing")
-	errNoJobs     = errors.New("there is no such failed job; it may have succeeded, or been retried or dropped")
-	errJobExpired = errors.New("the job has expired, because its record is gone; it can only be dropped")
+	errNoJobs      = errors.New("there is no such failed job; it may have succeeded, or been retried or dropped")
+	errJobExpired  = errors.New("the job has expired, because its record is gone; it can only be dropped")
+	errAllExpired  = errors.New("no job was retried, because all have expired; they stay listed until you drop them")
+	errNoneRetried = errors.New("no job was handled yet; at most 1,000 retried jobs wait in a partition, so start the workers, and try again")
 )
 
 // jobPlan is what a form for failed jobs shows.
@@ -110,12 +112,12 @@ func (p *jobPlan) obstacle() error {
 // Possible reports whether the page has a form to send.
 func (p *jobPlan) Possible() bool { return p.obstacle() == nil }
 
-// addJobs ties the form to the jobs that it lists, to the IDs of their topics, and to the number of all jobs that it
+// addJobs ties the form to the jobs that it lists, to their share partitions, and to the number of all jobs that it
 // concerns. A job's deliveries do not count, because they go on while the user reads.
 func (b *basis) addJobs(plan *jobPlan, positions []offsetRow) {
 	facts := []string{fmt.Sprint(plan.Total())}
 	for _, row := range positions {
-		facts = append(facts, fmt.Sprint(row.Partition))
+		facts = append(facts, fmt.Sprint(row.Partition, row.instance))
 	}
 	for _, row := range plan.Rows {
 		facts = append(facts, fmt.Sprint(row.ID, row.Letter, row.State == failedjobs.Expired))
@@ -143,7 +145,12 @@ func (p *actionPage) changeJobs(ctx context.Context, client kmsg.Requestor) erro
 		return err
 	case p.Jobs.One && done.Expired > 0:
 		return errJobExpired
-	case p.Jobs.One && done.Total() == 0:
+	case done.Kept+done.Letters > 0:
+	case stopped:
+		return errNoneRetried
+	case done.Expired > 0:
+		return errAllExpired
+	default:
 		return errNoJobs
 	}
 	p.outcome.Set(outcomeDone, fmt.Sprint(done.Kept+done.Letters))
@@ -159,7 +166,7 @@ func reportJobs(action failedjobs.Action, participle string) reporter {
 	return func(_ context.Context, outcome url.Values, p *actionPage) {
 		p.Done = plural(doneCount(outcome), "job was", "jobs were") + " " + participle + "."
 		if expired, _ := strconv.Atoi(outcome.Get(outcomeExpired)); expired > 0 {
-			p.Done += " " + plural(expired, "expired job was", "expired jobs were") + " dropped."
+			p.Done += " " + plural(expired, "expired job cannot be retried, and stays", "expired jobs cannot be retried, and stay") + " listed."
 		}
 		if left, _ := strconv.Atoi(outcome.Get(outcomeLeft)); left > 0 {
 			p.Done += fmt.Sprintf(" %s left. Repeat this, or run groups %s --all.", plural(left, "job is", "jobs are"), action)

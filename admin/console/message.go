@@ -23,6 +23,8 @@ type messagePage struct {
 	Context     string // link to the list that starts with this record
 	Downloads   []choice
 	Actions     []actionLink
+	// RetryLink leads to the retry of the job, if the record is a share group's dead letter.
+	RetryLink string
 }
 
 // message shows one record, with higher limits than the list has.
@@ -72,6 +74,7 @@ func (p *messagePage) linkActions(ctx context.Context, e browse.Entry, protected
 	resend, edit := "Send again", "Edit and send"
 	if o := p.Origin; o != nil && o.Topic != p.Name {
 		p.Actions = append(p.Actions, o.retries(ctx, recordQuery(p.Name, e.Partition, e.Offset))...)
+		p.RetryLink = o.retryLink(ctx)
 		resend, edit = "Copy this dead letter", "Edit a copy of this dead letter"
 	}
 	if viewer.MayAny(ctx, write, kmsg.ACLResourceTypeTopic) {

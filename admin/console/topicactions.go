@@ -25,10 +25,19 @@ type topicActions struct {
 	store    Store
 	catalog  *topicconfig.Catalog
 	gateways backend.Gateways // nil if this gateway is the only active one
+	groups   groupReader
 }
 
 func (ta topicActions) loadTopic(ctx context.Context, _ *http.Request, p *actionPage) error {
 	return p.findTopic(ctx, ta.store)
+}
+
+func (ta topicActions) loadDelete(ctx context.Context, _ *http.Request, p *actionPage) error {
+	err := p.findTopic(ctx, ta.store)
+	if err == nil && !p.Submitted {
+		p.DroppedJobs = ta.groups.jobsInTopic(ctx, p.Name)
+	}
+	return err
 }
 
 // findTopic looks up the topic that the URL names.

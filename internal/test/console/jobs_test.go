@@ -88,8 +88,10 @@ func TestFailedJobsAreListedRetriedAndDropped(t *testing.T) {
 	require.NoError(t, err)
 	require.NotContains(t, g.page(t, workersPage), `Retry<span class="hidden"> jobs:0:0<`)
 	g.submit(t, retryAll+"&job=jobs:0:0", "", http.StatusBadRequest, "has expired")
-	g.openAndSubmit(t, linkTo(t, page, "Retry all"), "", "57 jobs were retried. 1 expired job was dropped.")
+	g.openAndSubmit(t, linkTo(t, page, "Retry all"), "", "57 jobs were retried. 1 expired job cannot be retried, and stays listed.")
 	g.work(t, "jobs", 57, kgo.AckAccept)
+	g.submit(t, retryAll, "", http.StatusBadRequest, "no job was retried, because all have expired")
+	g.openAndSubmit(t, dropAll, "confirm=workers", "1 job was dropped")
 	require.Contains(t, g.page(t, ""), "No problems")
 	require.NotContains(t, g.page(t, workersPage), "Failed jobs")
 
@@ -138,6 +140,7 @@ func TestARetryWithoutWorkersSaysWhatIsLeft(t *testing.T) {
 	g.create(t, "jobs", 1)
 	g.reject(t, "jobs", 1, failedjobs.PageSize+5)
 	g.openAndSubmit(t, retryAll, "", "1,000 jobs were retried. 5 jobs are left.")
+	g.submit(t, retryAll, "", http.StatusBadRequest, "no job was handled yet")
 }
 
 func TestFailedJobsFollowTheACLs(t *testing.T) {

@@ -49,7 +49,7 @@ func TestEachFormWorksOnce(t *testing.T) {
 		{"edit-configs?name=orders", "set.retention.ms=1h", "retention.ms is now 1 hour", "retention.ms=3600000"},
 		{"add-partitions?name=orders", "partitions=2", "now has 2 partitions", "partitions=2"},
 		{"empty-topic?name=orders", "confirm=orders", "was emptied", "starts=5"},
-		{"delete-topic?name=orders", "confirm=orders", "was deleted", "^starts=-1$"},
+		{"delete-topic?name=orders", "confirm=orders", "was deleted", "^starts=$"},
 		{"reset-offsets?name=billing&to=earliest", "offsets=orders+0+0", "were reset", "orders/0=0"},
 		{aSkip, "", "was skipped", "orders/0=4"},
 		{"delete-group?name=billing", "confirm=billing", "was deleted", "end=5starts"},
