@@ -341,7 +341,7 @@ groups:
         expr: increase(kafka_gateway_share_delivery_limit_records_total{outcome="dropped"}[1h]) > 0
         labels: {severity: warning}
         annotations:
-          summary: "Retention has deleted a share group's unfinished jobs or open dead letters. The log names the group."
+          summary: "A share group has lost unfinished or failed jobs to retention or a deletion. The log names the group."
           runbook: docs/troubleshooting/alerts.md#kafkagatewaysharerecordsdropped
       - alert: KafkaGatewayShareLettersOpen
         expr: kafka_gateway_share_open_dead_letters > 0

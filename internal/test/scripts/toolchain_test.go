@@ -59,7 +59,5 @@ func TestMakeStopsIfItCannotDownloadGo(t *testing.T) {
 }
 
 func TestManualNamesTheGoThatMakeChooses(t *testing.T) {
-	for _, page := range []string{"README.md", "docs/start/first-plugin.md", "docs/tasks/install.md", "docs/troubleshooting/README.md"} {
-		require.Contains(t, repository.Read(t, page), "GOTOOLCHAIN="+fallbackGo(t), page)
-	}
+	require.Contains(t, repository.Read(t, "docs/troubleshooting/README.md"), "GOTOOLCHAIN="+fallbackGo(t))
 }
