@@ -34,7 +34,7 @@ func eachDriver(t *testing.T, test func(t *testing.T, d driver.Driver, at driver
 	t.Parallel()
 	iggytest.EachVersion(t, func(t *testing.T, start iggytest.Start) {
 		cfg := DefaultConfig()
-		cfg.Address, cfg.Username, cfg.Password = start(t).Address(), iggytest.Username, iggytest.Password
+		cfg.Address, cfg.Username, cfg.Password = start(t, iggytest.NoFsync()).Address(), iggytest.Username, iggytest.Password
 		cfg.RequestTimeout, cfg.ConnectTimeout, cfg.Connections = soon, soon, driver.Connections{Send: 2, Poll: 2, Admin: 1}
 		d, err := dial(t.Context(), cfg, Options{Log: zap.NewNop()})
 		require.NoError(t, err)

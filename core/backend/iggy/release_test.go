@@ -21,7 +21,7 @@ import (
 func eachCorruptible(t *testing.T, test func(t *testing.T, b *box, server iggytest.CorruptibleServer), versions ...iggytest.Version) {
 	t.Parallel()
 	iggytest.EachOf(t, versions, func(t *testing.T, start iggytest.Start) {
-		server := start(t)
+		server := start(t, iggytest.NoFsync())
 		token := iggytest.Token(t, server)
 		test(t, newBox(t, server, func(c *Config) { c.CacheBytes, c.Token = 0, token }), server.(iggytest.CorruptibleServer))
 	})

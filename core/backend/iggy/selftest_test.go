@@ -24,7 +24,7 @@ func requireSelfTest(t *testing.T, cfg Config) (names []string) {
 func TestSelfTestBesideAGateway(t *testing.T) {
 	t.Parallel()
 	iggytest.EachVersion(t, func(t *testing.T, start iggytest.Start) {
-		b := newBox(t, start(t))
+		b := newBox(t, start(t, iggytest.NoFsync()))
 		p := backend.Partition{Topic: b.makeTopic(1).ID}
 		b.insistOn(p, by(1, 0, "a"))
 		before, err := b.store.server.Stats(t.Context())

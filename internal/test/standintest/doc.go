@@ -42,6 +42,7 @@
 //   - The metadata log keeps a session's last five receipts. The server keeps up to 32 while it runs.
 //   - A new primary hides the last 100 ms of its predecessor's writes until it commits one itself.
 //   - A node hides topics that are less than 100 ms old, unless the request demands that metadata position.
+//   - LoseOffsets also takes the consumer offsets of persisted topics. The server restores those from its log.
 //   - Option values must have their canonical kind. Iggy also parses text.
 //
 // Its consumer groups have no members, and only name external offsets. It has no metadata change feed. A stream reports

@@ -26,7 +26,7 @@ func RealCluster(t testing.TB, opts ...Option) Cluster {
 	binary := findOrSkip(t, o.version)
 	nodes, replicas := make([]*realNode, clusterSize), make([]string, clusterSize)
 	for i := range nodes {
-		p, err := newProcess(binary, t.TempDir(), o)
+		p, err := newProcess(binary, memoryDir(t), o)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -50,6 +50,7 @@ func writeByte(name string, at int, b byte) error {
 }
 
 // LoseOffsets empties the files of all consumer offsets of a server that does not run, as a power failure can.
+// The real server 0.10 then restores those of persisted topics from its write-ahead log.
 func LoseOffsets(server Server) {
 	p, real := server.(*Process)
 	if !real {

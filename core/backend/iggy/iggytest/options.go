@@ -44,8 +44,8 @@ func Shards(n int) Option {
 	return func(o *options) { o.shards = strconv.Itoa(n) }
 }
 
-// NoFsync makes the server leave data in the page cache, where it survives kill -9. With later servers than 0.8,
-// that is an option of each topic instead.
+// NoFsync spares a real server the wait for a disk. Its data still survives kill -9. Server 0.8 does not sync, and
+// every server keeps its files in memory if the system has room for them.
 func NoFsync() Option {
 	return func(o *options) { o.noFsync = true }
 }

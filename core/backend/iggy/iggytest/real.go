@@ -37,6 +37,8 @@ func Real(t testing.TB, opts ...Option) *Process {
 	dir := logs
 	if o.smallDisk {
 		dir = mountSmallDisk(t)
+	} else if o.noFsync {
+		dir = memoryDir(t)
 	}
 	p, err := newProcess(binary, dir, o)
 	if err != nil {
@@ -48,6 +50,25 @@ func Real(t testing.TB, opts ...Option) *Process {
 	t.Cleanup(real.finish)
 	real.Start()
 	return real
+}
+
+// memoryDir is t.TempDir for a directory in memory, if the system has room there. Servers 0.9 and 0.10 sync many files
+// for each new partition, which on a busy disk takes most of a test's time. A benchmark gets the disk.
+func memoryDir(t testing.TB) string {
+	t.Helper()
+	if _, measures := t.(*testing.B); measures {
+		return t.TempDir()
+	}
+	dir, err := os.MkdirTemp(memoryRoot(), "iggytest")
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() {
+		if err := os.RemoveAll(dir); err != nil {
+			t.Error(err)
+		}
+	})
+	return dir
 }
 
 // findOrSkip returns the path of a version's iggy-server.

@@ -57,3 +57,13 @@ func stopped(pid int) bool {
 	}
 	return true
 }
+
+// memoryRoot returns a directory in memory, or "" if that has little room, as in a container.
+func memoryRoot() string {
+	const root, needed = "/dev/shm", 4 << 30
+	var fs syscall.Statfs_t
+	if err := syscall.Statfs(root, &fs); err != nil || fs.Bavail*uint64(fs.Bsize) < needed { // #nosec G115 -- not negative
+		return ""
+	}
+	return root
+}

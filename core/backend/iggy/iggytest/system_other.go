@@ -15,3 +15,5 @@ func endWithParent() *syscall.SysProcAttr { return nil }
 func terminate(*os.Process) error         { return errNotLinux }
 func pause(*os.Process) error             { return errNotLinux }
 func resume(*os.Process) error            { return errNotLinux }
+
+func memoryRoot() string { return "" }
