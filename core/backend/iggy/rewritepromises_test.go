@@ -230,9 +230,9 @@ func TestLargeBaseHasFewSegments(t *testing.T) {
 	})
 }
 
-func TestDoctorCountsOpenFiles(t *testing.T) {
+func TestDoctorCountsOpenFilesOfIggy09(t *testing.T) {
 	t.Parallel()
-	b := newBox(t, iggytest.StandIn(t, iggytest.At(iggytest.ClusterVersion())))
+	b := newBox(t, iggytest.StandIn(t, iggytest.At(iggytest.V09)))
 	require.Empty(t, b.advice("open_files"))
 	b.makeTopic(250)
 	require.NotEmpty(t, b.advice("open_files"))

@@ -81,7 +81,7 @@ func TestPendingPurgeSaysThatTheBaseStays(t *testing.T) {
 		b.set(p, "segment.bytes", "1048576") // an alter that changes nothing
 		b.requireNote(p, 28, "before offset 28 stay")
 		require.Equal(t, "first@0 hot@27", b.keys(p))
-	})
+	}, iggytest.V09) // Iggy 0.10 has no purge
 }
 
 func TestPendingLossSaysThatKeysAreLost(t *testing.T) {

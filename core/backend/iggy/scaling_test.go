@@ -95,9 +95,10 @@ type wideTopic struct {
 	names   []string // of their topics
 }
 
-func newWideTopic(t *testing.T, partitions int32, overrides map[string]string) *wideTopic {
+func newWideTopic(t *testing.T, partitions int32, overrides map[string]string, opts ...iggytest.Option) *wideTopic {
 	network := simnet.New(1, 50*time.Microsecond, 0)
-	server := iggytest.StandIn(t, iggytest.At(iggytest.ClusterVersion()), iggytest.On(network.Process(netip.MustParseAddr("10.0.0.1"))))
+	defaults := []iggytest.Option{iggytest.At(iggytest.ClusterVersion()), iggytest.On(network.Process(netip.MustParseAddr("10.0.0.1")))}
+	server := iggytest.StandIn(t, append(defaults, opts...)...)
 	w := &wideTopic{box: &box{TB: t, server: server, cfg: configFor(server)}, gateway: network.Process(netip.MustParseAddr("10.0.0.2"))}
 	t.Cleanup(w.close)
 	w.restart()
@@ -269,6 +270,7 @@ func TestCostGrowsWithTheTopics(t *testing.T) {
 	require.LessOrEqual(t, costs[1].bytes, 12*costs[0].bytes)
 }
 
+// Only a gateway without fences polls so little, and on Iggy 0.10 every gateway fences.
 func TestEachPartitionIsPolledOnce(t *testing.T) {
 	t.Parallel()
 	const partitions, batches, keys = 60, 12, 16 // 200 kB each
@@ -277,7 +279,7 @@ func TestEachPartitionIsPolledOnce(t *testing.T) {
 	for _, format := range []string{"batch", "record"} {
 		t.Run(format, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				w := newWideTopic(t, partitions, map[string]string{"iggy.format": format})
+				w := newWideTopic(t, partitions, map[string]string{"iggy.format": format}, iggytest.At(iggytest.V09))
 				measure := func(delay time.Duration, step func()) cost {
 					time.Sleep(time.Minute)
 					w.meter.take(delay)
