@@ -52,7 +52,7 @@
 // # Server 0.9
 //
 // A repeated send is confirmed without an offset. After a kill, a single server skips 65,536 offsets in every topic. A
-// cluster skips none, and keeps only persisted topics whole when all nodes are killed. A write to a full disk hangs the
+// cluster skips none, and keeps only persisted topics whole when all nodes are killed. A write to a full disk ends the
 // server. After StallRemovals, the fake keeps the files of deleted topics across its next stop, gives them to the next
 // topic with the same IDs, and then discards that topic's log at a start. iggytest.InterruptDeletion does the same to a
 // real server.

@@ -12,8 +12,8 @@ type logs struct {
 	sessions *sessions
 	rules    *rules
 	changes  *changes
-	// hang pauses the server.
-	hang func()
+	// exit ends the server.
+	exit func()
 }
 
 // changes wakes waiting polls when something has changed. The server's mu guards it.

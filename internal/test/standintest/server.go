@@ -98,7 +98,7 @@ func New(o Options) (*Server, error) {
 		mu: &s.mu, options: o, accounts: s.accounts, cluster: s.cluster, disk: s.disk, rules: s.rules, changes: s.changes, clients: map[uint32]*conn{},
 		sessionTable: sessionTable{timeout: cmp.Or(o.SessionTimeout, 36*time.Second), byClient: map[[16]byte]*session{}},
 	}
-	s.logs = &logs{options: o, disk: s.disk, cluster: s.cluster, sessions: s.sessions, rules: s.rules, changes: s.changes, hang: s.failWrite}
+	s.logs = &logs{options: o, disk: s.disk, cluster: s.cluster, sessions: s.sessions, rules: s.rules, changes: s.changes, exit: s.exit}
 	switch {
 	case o.Build.is010():
 		s.handlers = s.handlers010()
@@ -211,14 +211,13 @@ func (s *Server) pause() {
 	}
 }
 
-// failWrite is what a write to a full disk does to the server, until Kill. Server 0.9 hangs, and server 0.10 exits.
-func (s *Server) failWrite() {
+// exit imitates the end of server 0.9 or 0.10 after a write to a full disk. As with a real server, the test has to call
+// Kill before Start.
+func (s *Server) exit() {
 	s.pause()
-	if s.options.Build.is010() {
-		_ = s.life.listener.Close()
-		for _, c := range s.life.all() {
-			_ = c.Close()
-		}
+	_ = s.life.listener.Close()
+	for _, c := range s.life.all() {
+		_ = c.Close()
 	}
 }
 
