@@ -55,7 +55,7 @@ func recordHoles(t *testing.T, p program, fixture string) {
 // refusesDamageAtStart is true for a server that refuses a whole partition if its start finds a recent batch damaged.
 // The fixture of such a server has sound batches, which the test damages after the start.
 func refusesDamageAtStart(server iggytest.Server) bool {
-	return iggytest.VersionOf(server) == iggytest.V010
+	return iggytest.VersionOf(server) != iggytest.V09Prerelease
 }
 
 func damageBatches(server iggytest.Server) (repairs []func()) {
