@@ -57,7 +57,9 @@ func TestSendIsFlushedOnIggy08(t *testing.T) {
 func TestOnlyAGatewayBehindAProxyFences(t *testing.T) {
 	at := iggytest.At(iggytest.V09)
 	t.Run("direct", func(t *testing.T) { require.Equal(t, journal.Untimed, newDefaultBox(t, at).store.leaseMode()) })
-	t.Run("proxied", func(t *testing.T) { require.Equal(t, journal.Timed, newDefaultBox(t, at, iggytest.Proxied()).store.leaseMode()) })
+	t.Run("proxied", func(t *testing.T) {
+		require.Equal(t, journal.Timed, newDefaultBox(t, at, iggytest.Proxied()).store.leaseMode())
+	})
 }
 
 func TestPartitionsOfANativeClientKeepTheSizeLimit(t *testing.T) {

@@ -17,6 +17,10 @@ import (
 // a different port.
 const advertisedHost = "127.0.0.2"
 
+// CatchUpTime is how long a test leaves a real cluster idle before its next fault, so that a node that has rejoined can
+// repair its partitions. No request of server 0.9 shows when the repair is complete.
+const CatchUpTime = 4 * time.Second
+
 // RealCluster starts three real nodes that elect a new leader after two seconds, or skips
 // the test without their binary. They have the ClusterVersion, unless At selects another. All
 // connections pass through proxies in this process.
