@@ -45,7 +45,7 @@ var rewriteMutants = []mutant{
 	},
 	{
 		staleFiles, "leavesFiles",
-		"return d.dialect == codec.V09 && !d.nodes.Replicated() }", "return false }",
+		"return !d.nodes.Replicated() }", "return false }",
 		leavesFiles, lostKeys,
 	},
 	{

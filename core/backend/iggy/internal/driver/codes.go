@@ -14,7 +14,7 @@ import (
 type Effect uint8
 
 const (
-	// Unlisted is for a code that no supported server returns for the gateway's requests, or that reports a failed
+	// Unlisted is for a code that no supported server returns for such a request, or that reports a failed
 	// disk. It proves nothing about a send.
 	Unlisted Effect = iota
 	// Undecided means that a write may have had an effect, or may still have one. A read can be repeated.
@@ -43,8 +43,9 @@ var (
 	}}
 )
 
-// codes has every code that the source of Iggy 0.10.0 returns for those requests, and those that older servers add.
-var codes = map[ierror.Code]meaning{
+// The table has every code that the source of Iggy 0.10.0 returns for those requests, and those that older servers add.
+// Its first part, sendCodes, has those that a send can get. No other code proves that a send has stored nothing.
+var sendCodes = map[ierror.Code]meaning{
 	// Any request.
 	ierror.TransientNotAcceptedCode:         {effect: Postponed},
 	ierror.NotPrimaryCode:                   {effect: Postponed},
@@ -59,7 +60,6 @@ var codes = map[ierror.Code]meaning{
 	// Only an operator can grant the permission, so this is a failure of the storage, and not the Kafka client's.
 	ierror.UnauthorizedCode:          {Refused, backend.ErrStorage, "the gateway's own Iggy user lacks a permission for this topic"},
 	ierror.FeatureUnavailableCode:    {Refused, backend.ErrStorage, "the Iggy server lacks a feature that the gateway needs"},
-	ierror.InvalidConfigurationCode:  {Refused, backend.ErrStorage, "the Iggy server's configuration does not allow the request; see its log"},
 	ierror.InvalidCommandCode:        malformed,
 	ierror.InvalidFormatCode:         malformed,
 	ierror.InvalidIdentifierCode:     malformed,
@@ -71,9 +71,6 @@ var codes = map[ierror.Code]meaning{
 	ierror.TopicNameNotFoundCode:     expected,
 	ierror.PartitionNotFoundCode:     expected,
 	ierror.HistoryUnavailableCode:    expected, // the partition has another incarnation
-
-	// Sessions. A refused login is an eviction, and has no code.
-	ierror.IncompatibleProtocolVersionCode: expected,
 
 	// Sends.
 	ierror.InvalidMessagesSizeCode:          {Refused, backend.ErrTooLarge, "the batch exceeds the 64 MiB that Iggy stores at once, after decompression and any encryption"},
@@ -87,6 +84,11 @@ var codes = map[ierror.Code]meaning{
 	ierror.InvalidMessagesCountCode:         malformed,
 	ierror.EmptyMessagePayloadCode:          malformed,
 	ierror.InvalidMessageTimestampDeltaCode: malformed,
+}
+
+var otherCodes = map[ierror.Code]meaning{
+	// Sessions. A refused login is an eviction, and has no code.
+	ierror.IncompatibleProtocolVersionCode: expected,
 
 	// Polls.
 	ierror.CannotReadMessageCode: expected, // see ErrFailedRead
@@ -103,6 +105,7 @@ var codes = map[ierror.Code]meaning{
 	ierror.TooManyConsumerGroupsCode:          {Refused, backend.ErrStorage, "the topic has reached Iggy's limit on consumer groups"},
 
 	// Streams, topics, partitions and segments.
+	ierror.InvalidConfigurationCode:        {Refused, backend.ErrStorage, "the Iggy server's configuration does not allow the request; see its log"},
 	ierror.StreamNameAlreadyExistsCode:     expected,
 	ierror.TopicNameAlreadyExistsCode:      expected,
 	ierror.TooManyStreamsCode:              {Refused, backend.ErrTooManyTopics, "the Iggy server has reached its limit on streams"},
@@ -130,14 +133,24 @@ var codes = map[ierror.Code]meaning{
 	ierror.PartitionHistoryChangedCode: {effect: Undecided},
 }
 
-// EffectOf returns what a code proves about its request.
-func EffectOf(code ierror.Code) Effect { return codes[code].effect }
+func meaningOf(code ierror.Code) meaning {
+	if m, ok := sendCodes[code]; ok {
+		return m
+	}
+	return otherCodes[code]
+}
+
+// EffectOf returns what a code proves about a request other than a send.
+func EffectOf(code ierror.Code) Effect { return meaningOf(code).effect }
+
+// EffectOnSend returns what a code proves about a send.
+func EffectOnSend(code ierror.Code) Effect { return sendCodes[code].effect }
 
 // Refusal translates the error of a request that the server has refused for good. kind is the error of package backend
 // that is nearest to it, and explained is err with a Reason for Kafka clients. If the table has no translation, kind is
 // nil and explained is err.
 func Refusal(err error) (kind, explained error) {
-	m := codes[Code(err)]
+	m := meaningOf(Code(err))
 	if m.reason == "" {
 		return m.kind, err
 	}

@@ -2,6 +2,8 @@ package driver
 
 import (
 	"fmt"
+	"maps"
+	"slices"
 	"testing"
 
 	ierror "github.com/apache/iggy/foreign/go/errors"
@@ -33,6 +35,9 @@ func TestEveryCodeOfTheServerIsClassified(t *testing.T) {
 			require.NotEqual(t, Unlisted, EffectOf(code), "code %d of %s", code, request)
 		}
 	}
+	for _, code := range slices.Concat(returned["any request"], returned["send"]) {
+		require.NotEqual(t, Unlisted, EffectOnSend(code), code)
+	}
 }
 
 // A send that is wrongly taken for refused or postponed is stored twice.
@@ -40,8 +45,8 @@ func TestCodesThatLeaveTheOutcomeOpen(t *testing.T) {
 	for _, code := range []ierror.Code{30, 40, 57, 59, 85, 3014, 11001} {
 		require.Equal(t, Undecided, EffectOf(code), code)
 	}
-	for _, code := range []ierror.Code{1, 4006, 4010, 9999, 10006, 10009} {
-		require.Equal(t, Unlisted, EffectOf(code), code)
+	for _, code := range []ierror.Code{1, 2, 2013, 4006, 4010, 4100, 5000, 9999, 10006, 10009} {
+		require.Equal(t, Unlisted, EffectOnSend(code), code)
 	}
 }
 
@@ -54,7 +59,7 @@ func TestKafkaCodeOfARefusal(t *testing.T) {
 		kerr.KafkaStorageError: {2, 3, 4, 5, 6, 41, 71, 72, 80, 82, 3009, 3024, 4009, 4024, 4027, 4038, 4039, 4106, 5010},
 	}
 	got := map[*kerr.Error][]ierror.Code{}
-	for code := range codes {
+	for _, code := range slices.AppendSeq(slices.Collect(maps.Keys(sendCodes)), maps.Keys(otherCodes)) {
 		cause := fmt.Errorf("server 192.0.2.1: %w", ierror.FromCode(code))
 		kind, explained := Refusal(cause)
 		require.Equal(t, code, Code(explained))

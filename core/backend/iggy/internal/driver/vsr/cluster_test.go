@@ -66,8 +66,7 @@ func (f fixture) awaitLeader(index int) {
 	require.Eventually(f, func() bool { return f.nodes.Status()[index].Leader }, patience, tick)
 }
 
-// One cluster suffers all faults in turn. If the prerelease does not recover from one, that check
-// is skipped, and the remaining faults get a new cluster.
+// One cluster suffers all faults in turn.
 func TestClusterKeepsAcknowledgedSendsThroughFaults(t *testing.T) {
 	t.Parallel()
 	iggytest.EachClusterAt(t, iggytest.V09, func(t *testing.T, c iggytest.Cluster) {
@@ -76,8 +75,8 @@ func TestClusterKeepsAcknowledgedSendsThroughFaults(t *testing.T) {
 		if fake {
 			timeout = 300 * time.Millisecond
 		}
-		var s *sender
-		for _, fault := range []struct {
+		s := newSender(join(t, c.Nodes()[1].Address(), timeout).withTopic())
+		for i, fault := range []struct {
 			name        string
 			begin, undo func(iggytest.Node)
 		}{
@@ -86,24 +85,15 @@ func TestClusterKeepsAcknowledgedSendsThroughFaults(t *testing.T) {
 			{"kill", iggytest.Node.Kill, iggytest.Node.Start},
 			{"cut off", iggytest.Node.CutOff, iggytest.Node.Rejoin},
 		} {
-			if c == nil {
-				c = iggytest.RealCluster(t, iggytest.At(iggytest.V09))
-			}
-			if s == nil {
-				s = newSender(join(t, c.Nodes()[1].Address(), timeout).withTopic())
-			} else if !fake {
+			if i > 0 && !fake {
 				time.Sleep(iggytest.CatchUpTime)
 			}
 			leader := c.Nodes()[c.Leader()]
 			fault.begin(leader)
 			s.sendAndRead("during " + fault.name)
 			fault.undo(leader)
-			recovered := iggytest.Recovers(t, c, "the cluster recovers from "+fault.name)
+			c.AwaitHealthy()
 			s.sendAndRead("after " + fault.name)
-			if !recovered {
-				require.False(t, fake)
-				c, s = nil, nil
-			}
 		}
 	})
 }

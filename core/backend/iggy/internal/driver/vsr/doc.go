@@ -32,7 +32,7 @@
 //
 //   - A write counts only if the response proves its commit, and names the expected incarnation of the partition. So
 //     requests for a deleted topic never reach a new one of that name.
-//   - driver.EffectOf says what each error code proves. A code that it does not list leaves a send unanswered.
+//   - The table in driver/codes.go says what each error code proves. Any other code leaves a send unanswered.
 //   - An unanswered send may be stored later, even on a single server. The caller fences it before it sends the messages
 //     again. The driver does not rely on Iggy's deduplication.
 //   - A change without a final result is repeated with the same bytes in the same session, and Iggy executes it once.

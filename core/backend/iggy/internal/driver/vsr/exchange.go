@@ -128,7 +128,11 @@ func (d *Driver) interpret(target partition, r node.Request, response node.Respo
 		}
 	}
 	code := driver.Code(err)
-	switch effect := driver.EffectOf(code); {
+	effect := driver.EffectOf(code)
+	if r.Name == pool.NameSend {
+		effect = driver.EffectOnSend(code)
+	}
+	switch {
 	case err == nil:
 		return payload, nil
 	case code == 0: // the response is malformed

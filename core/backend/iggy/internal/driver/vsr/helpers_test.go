@@ -123,7 +123,7 @@ func (f fixture) startAfter(kill func()) {
 }
 
 // awaitPartitions waits until a real server has the files of the topic's partitions, which it creates
-// after its response. Killed between a segment's log and its index, the prerelease never starts again.
+// after its response. A test that kills it would otherwise interrupt that.
 func (f fixture) awaitPartitions() {
 	f.Helper()
 	if _, fake := f.server.(*iggytest.Standin); fake {
