@@ -66,36 +66,42 @@ func (f fixture) awaitLeader(index int) {
 	require.Eventually(f, func() bool { return f.nodes.Status()[index].Leader }, patience, tick)
 }
 
-// One cluster suffers all faults in turn.
+// A real cluster of 0.9.0 is left out: its primary can exit after a pause, so that the next fault takes the quorum.
 func TestClusterKeepsAcknowledgedSendsThroughFaults(t *testing.T) {
 	t.Parallel()
-	iggytest.EachClusterAt(t, iggytest.V09, func(t *testing.T, c iggytest.Cluster) {
-		timeout := 3 * time.Second
-		_, fake := c.(*iggytest.FakeNodes)
-		if fake {
-			timeout = 300 * time.Millisecond
+	iggytest.EachClusterAt(t, iggytest.V010, func(t *testing.T, c iggytest.Cluster) { sufferFaults(t, c, speaks010) })
+	t.Run("fake of 0.9", func(t *testing.T) { sufferFaults(t, iggytest.FakeClusterAt(t, iggytest.V09), driver.Options{}) })
+}
+
+// sufferFaults lets the leader of one cluster suffer all faults in turn.
+func sufferFaults(t *testing.T, c iggytest.Cluster, opts driver.Options) {
+	timeout := 3 * time.Second
+	_, fake := c.(*iggytest.FakeNodes)
+	if fake {
+		timeout = 300 * time.Millisecond
+	}
+	d, err := start(t, clusterConfig(c.Nodes()[1].Address(), timeout), opts)
+	require.NoError(t, err)
+	s := newSender(fixture{T: t, Driver: d}.withTopic())
+	for i, fault := range []struct {
+		name        string
+		begin, undo func(iggytest.Node)
+	}{
+		{"drop clients", iggytest.Node.DropClients, func(iggytest.Node) {}},
+		{"pause", iggytest.Node.Pause, iggytest.Node.Resume},
+		{"kill", iggytest.Node.Kill, iggytest.Node.Start},
+		{"cut off", iggytest.Node.CutOff, iggytest.Node.Rejoin},
+	} {
+		if i > 0 && !fake {
+			time.Sleep(iggytest.CatchUpTime)
 		}
-		s := newSender(join(t, c.Nodes()[1].Address(), timeout).withTopic())
-		for i, fault := range []struct {
-			name        string
-			begin, undo func(iggytest.Node)
-		}{
-			{"drop clients", iggytest.Node.DropClients, func(iggytest.Node) {}},
-			{"pause", iggytest.Node.Pause, iggytest.Node.Resume},
-			{"kill", iggytest.Node.Kill, iggytest.Node.Start},
-			{"cut off", iggytest.Node.CutOff, iggytest.Node.Rejoin},
-		} {
-			if i > 0 && !fake {
-				time.Sleep(iggytest.CatchUpTime)
-			}
-			leader := c.Nodes()[c.Leader()]
-			fault.begin(leader)
-			s.sendAndRead("during " + fault.name)
-			fault.undo(leader)
-			c.AwaitHealthy()
-			s.sendAndRead("after " + fault.name)
-		}
-	})
+		leader := c.Nodes()[c.Leader()]
+		fault.begin(leader)
+		s.sendAndRead("during " + fault.name)
+		fault.undo(leader)
+		c.AwaitHealthy()
+		s.sendAndRead("after " + fault.name)
+	}
 }
 
 // sender remembers what a cluster has acknowledged.

@@ -25,6 +25,7 @@ import (
 //   - An empty partition has no barrier, so all nodes of a cluster must report it empty (v09_barrier.go).
 //   - A cluster stores every topic on all nodes, and Kafka clients see one replica.
 //   - A login does not tell an inactive user from a wrong password, so the gateway audits a wrong password.
+//   - A cluster's primary that resumes after a freeze can exit as "divergent".
 //   - Only a count limits a poll.
 //   - For iggy.durability write, a single server's topic gets only messages_required_to_save=1 (options.go).
 //

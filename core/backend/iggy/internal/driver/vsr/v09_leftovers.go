@@ -24,10 +24,10 @@ import (
 // This file protects a new topic against the files of a deleted one.
 //
 // Server 0.9 confirms a deletion before it removes the files. If it stops in between, the files stay. The next topic
-// gets the same ID, and so the same directories. That topic works until the server restarts again. The server then
-// mistakes the leftover segments for the topic's own, and discards the whole log.
+// gets the same ID, and so the same directories. The server mistakes the leftover segments for that topic's own, and
+// serves the deleted topic's messages from them.
 //
-// No request shows such files. But when a running server replaces a partition, it removes the whole directory before
+// When a running server replaces a partition, it removes the whole directory before
 // it builds the new partition. So the driver creates the topic under a temporary name ("staged"), deletes its
 // partitions and adds them again ("renews" them), all with the same server process. Only then does it rename the
 // topic. Whenever the server or the gateway stops, a topic with its final name thus has clean directories. A staged

@@ -53,13 +53,17 @@ func eachOn09(t *testing.T, test func(f fixture)) {
 	iggytest.EachOf(t, []iggytest.Version{iggytest.V09}, func(t *testing.T, start iggytest.Start) { test(newFixture(t, start(t))) })
 }
 
-// This is the fault of the server, which the fake has to share.
+// This is the fault of the server. The fake has it in another form, but one that needs the same remedy.
 func TestPlainCreationInheritsLeftoverFiles(t *testing.T) {
 	eachOn09(t, func(f fixture) {
 		f.leaveFiles()
 		create := codec.CreateTopic(topic.Stream, topic.Name, 1, codec.Options(nil).Uint32(codec.OptionSaveAfter, 1))
 		f.retry(func() error { return f.change(f.Context(), pool.NameCreateTopic, create, 1) })
 		f.send("new")
+		if _, real := f.server.(*iggytest.Process); real {
+			require.Equal(f, "secret", f.read(4)[4], "the new topic has the deleted one's messages")
+			return
+		}
 		require.Equal(f, map[uint64]string{0: "new"}, f.read(0))
 		f.restart()
 		require.Empty(f, f.read(0))

@@ -88,6 +88,7 @@ func TestSendsWaitForTheGate(t *testing.T) {
 
 		gate.AllowSends(peers.Locals())
 		require.False(t, gate.SendsHeld())
-		require.Equal(t, map[uint64]string{0: "allowed"}, f.read(f.send("allowed")))
+		offset := f.send("allowed") // the crash may have skipped offsets
+		require.Equal(t, map[uint64]string{offset: "allowed"}, f.read(0))
 	})
 }
