@@ -11,6 +11,8 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/iggykafka/gateway/internal/groups/failedjobs"
 )
 
 // This file implements --dry-run for deleting topics, records and groups. Kafka's delete requests
@@ -91,7 +93,7 @@ func planGroupDeletion(ctx context.Context, admin adminClient, groups []string) 
 			err = kerr.NonEmptyGroup
 		case !exists && offsetCount == 0:
 			err = kerr.GroupIDNotFound
-		case stored.isShare():
+		case stored.isShare(), failedjobs.IsBookmarkGroup(group):
 			dropped, err = previewJobsOfGroup(ctx, admin, group, stored.starts.Partitions().Topics())
 		}
 		report.add(group, "would be deleted, with "+english.Plural(offsetCount, "committed offset", "")+droppedJobsNote(dropped), err)

@@ -127,7 +127,7 @@ func TestDeletionsAndTheirPreviewsTellOfFailedJobs(t *testing.T) {
 	q.reject(2)
 	for _, line := range []string{
 		"groups delete workers --dry-run", "groups delete workers", "groups forget workers --topic jobs --dry-run", "groups forget workers --topic jobs",
-		"groups delete __dlq.jobs:workers", "groups forget __dlq.jobs:workers --topic dlq.auto.jobs.letters",
+		"groups delete __dlq.jobs:workers --dry-run", "groups delete __dlq.jobs:workers", "groups forget __dlq.jobs:workers --topic dlq.auto.jobs.letters",
 	} {
 		require.Regexp(t, "error: .*failed jobs; run groups retry or groups drop first", q.words(line), line)
 	}

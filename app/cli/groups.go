@@ -399,7 +399,7 @@ func groupsForget(o *options) *cobra.Command {
 		if err != nil {
 			return nil, err
 		}
-		if dryRun && isShareGroup {
+		if dryRun && (isShareGroup || failedjobs.IsBookmarkGroup(args[0])) {
 			if _, err := previewJobsOfGroup(ctx, admin, args[0], chosen.Topics()); err != nil {
 				return nil, err
 			}

@@ -30,19 +30,27 @@ func droppedJobsNote(jobs int64) string {
 }
 
 // previewJobsOfGroup returns how many failed jobs the deletion of a share group's offsets for some topics would drop, or
-// the refusal that it would get. Only those of a mirror are dropped.
+// the refusal that it would get. Only those of a mirror are dropped. group may also be the ID of a share group's bookmarks.
 func previewJobsOfGroup(ctx context.Context, admin adminClient, group string, topics []string) (dropped int64, _ error) {
-	counts, err := failedjobs.Client{Requestor: admin.kgoClient}.Counts(ctx, group)
+	owner, jobTopic, onlyLetters := failedjobs.OwnerOfBookmarks(group)
+	if onlyLetters {
+		group, topics = owner, []string{jobTopic}
+	}
+	client := failedjobs.Client{Requestor: admin.kgoClient}
+	counts, err := client.Counts(ctx, group)
 	if errors.Is(err, failedjobs.ErrUnsupported) {
 		return 0, nil
 	}
 	if err != nil {
 		return 0, err
 	}
+	for i := 0; onlyLetters && i < len(counts); i++ {
+		counts[i].Kept = 0
+	}
 	var refused int64
 	for _, topic := range topics {
 		own := slices.DeleteFunc(slices.Clone(counts), func(p failedjobs.PartitionCounts) bool { return p.Topic != topic })
-		jobs, err := failedjobs.InTopic(ctx, failedjobs.Client{Requestor: admin.kgoClient}, group, own, topic)
+		jobs, err := failedjobs.InTopic(ctx, client, group, own, topic)
 		switch {
 		case err != nil:
 			return 0, err

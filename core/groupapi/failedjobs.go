@@ -8,6 +8,7 @@ import (
 
 	"github.com/iggykafka/gateway/coordinator"
 	"github.com/iggykafka/gateway/core/errcode"
+	"github.com/iggykafka/gateway/internal/groups/failedjobs"
 )
 
 // CheckDeletion returns an error if a group or its offsets must not be deleted, because failed jobs depend on them.
@@ -17,6 +18,15 @@ func CheckDeletion(ctx context.Context, partitions coordinator.SharePartitions, 
 		return jobs.CheckDeletion(ctx, group)
 	}
 	return nil
+}
+
+// CheckCommitDeletion is [CheckDeletion] for a request that deletes only committed offsets. Failed jobs depend on those only
+// if they keep dead letters open.
+func CheckCommitDeletion(ctx context.Context, partitions coordinator.SharePartitions, group string) error {
+	if !failedjobs.IsBookmarkGroup(group) {
+		return nil
+	}
+	return CheckDeletion(ctx, partitions, group)
 }
 
 // DeletionCode returns the code and the message for an error of [CheckDeletion] or of a deletion. A group with failed jobs

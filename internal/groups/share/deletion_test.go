@@ -151,6 +151,14 @@ func TestResetsCountTheFailedJobsThatTheySkip(t *testing.T) {
 	})
 }
 
+func TestKeptJobsInALostTailAreCounted(t *testing.T) {
+	eachLetterTopic(t, func(t *testing.T, q failedQueue) {
+		q.store.lostAt.Store(2)
+		q.lists("0 dead-letter rejected 1", "1 dead-letter rejected 1")
+		q.hasDropped(1, 0)
+	})
+}
+
 func TestExpiredJobsAreCountedOnceAndStayListed(t *testing.T) {
 	eachLetterTopic(t, func(t *testing.T, q failedQueue) {
 		expire := func(before int64) {

@@ -96,6 +96,9 @@ func (r *Run) countGroups(summary *Summary) {
 		if group.ActiveOnTarget() || offsetsHidden {
 			continue
 		}
+		if group.FullyCopied() && group.Bookmarks != nil {
+			continue // they are a part of their share group
+		}
 		if group.FullyCopied() {
 			summary.Groups++
 		} else if why := group.WhyNotCommittable(); why != "" {
