@@ -241,4 +241,3 @@ func failed(name string, err error) Fault {
 	}
 	return fault
 }
-

@@ -69,8 +69,6 @@ func (i Inspector) CheckServer(ctx context.Context) {
 	}
 }
 
-
-
 // CheckUsers checks the permission to read users and their permissions.
 func (i Inspector) CheckUsers(ctx context.Context) {
 	switch _, err := i.Server.ListUsers(ctx); {
