@@ -18,6 +18,8 @@ type StoredTopic struct {
 	// Partitions holds the messages of each partition, in the form in which a poll of server 0.8 returns them. Only
 	// later servers accept gaps between their offsets.
 	Partitions [][][]byte
+	// Incarnations has that of each partition of server 0.10, because the gateway remembers it.
+	Incarnations []uint64 `json:",omitempty"`
 }
 
 // Load adds a topic, and its stream if that is missing. Unlike requests, it keeps
@@ -39,6 +41,12 @@ func (cat *catalog) Load(stored StoredTopic) error {
 	if cat.options.Build.is010() {
 		t.createdOp = cat.cluster.log.commit(anyNode)
 		cat.cluster.place(t, t.replicationFactor())
+		for i, incarnation := range stored.Incarnations {
+			t.partitions[i].incarnation = incarnation
+			for cat.cluster.log.end() < incarnation { // it is a position in that log
+				cat.cluster.log.commit(anyNode)
+			}
+		}
 	}
 	for i, messages := range stored.Partitions {
 		if p := t.partitions[i]; !p.load(messages, cat.options) {
