@@ -125,7 +125,7 @@ func TestDevIsNotForProduction(t *testing.T) {
 	t.Parallel()
 	l, err := load("", nil, map[string]string{"dev": "true"})
 	require.NoError(t, err)
-	report := l.checklist(l.setup(nil), nil)[:1]
+	report := l.checklist(l.setup(nil), nil, nil)[:1]
 	require.False(t, report.Healthy())
 	require.Equal(t, "development mode is on (flag --dev)", report[0].Text)
 }

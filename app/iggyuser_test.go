@@ -2,6 +2,7 @@ package app
 
 import (
 	"encoding/json"
+	"slices"
 	"strings"
 	"testing"
 
@@ -37,4 +38,20 @@ func TestProductionWarnsOfIggysRootUser(t *testing.T) {
 		require.NotContains(t, problems(iggytest.Username, iggytest.Password), "iggy user")
 		require.Empty(t, problems("kafka-gateway", "secret", "--production"))
 	})
+}
+
+func TestProductionDoubtsOnlyAnIggyThatMayNotSync(t *testing.T) {
+	t.Parallel()
+	durability := func(address string) doctor.Finding {
+		got := executeWith([]string{"KAFKA_GATEWAY_IGGY__PASSWORD=" + iggytest.Password}, "doctor", "--json", "--production",
+			"--listen="+porttest.Address(t), "--admin.listen=", "--storage.backend=iggy", "--iggy.address="+address)
+		var report struct{ Findings doctor.Report }
+		require.NoError(t, json.Unmarshal([]byte(got.out), &report), got.err)
+		n := slices.IndexFunc(report.Findings, func(f doctor.Finding) bool { return f.Check == "durability" })
+		require.GreaterOrEqual(t, n, 0, got.out)
+		return report.Findings[n]
+	}
+	require.Equal(t, doctor.OK, durability(iggytest.StandIn(t, iggytest.At(iggytest.V010)).Address()).Status)
+	require.Contains(t, durability(iggytest.StandIn(t, iggytest.At(iggytest.V08)).Address()).Text, "enforce_fsync")
+	require.Contains(t, durability(porttest.Address(t)).Text, "could not connect")
 }

@@ -111,16 +111,24 @@ func InspectDeployment(ctx context.Context, cfg Config, users bool, shared *Shar
 	return advice, nil
 }
 
-// InspectUser warns if the gateway is Iggy's root user, which matters only in production. Errors are those of Inspect.
-func InspectUser(ctx context.Context, cfg Config, log *zap.Logger) ([]Advice, error) {
+// Production has the facts about a server that matter only in production.
+type Production struct {
+	// User has a warning if the gateway is Iggy's root user.
+	User []Advice
+	// TopicDurability is true if the server syncs the topics for which the gateway asks that, whatever its own settings are.
+	TopicDurability bool
+}
+
+// InspectProduction asks the configured server for those facts. Errors are those of Inspect.
+func InspectProduction(ctx context.Context, cfg Config, log *zap.Logger) (Production, error) {
 	server, err := connectOnce(ctx, cfg, log)
 	if err != nil {
-		return nil, err
+		return Production{}, err
 	}
 	defer server.Close()
-	var advice []Advice
-	newInspector(cfg, catalog.Names{}, server, func(f inspect.Finding) { advice = append(advice, Advice(f)) }).CheckOwnUser(ctx)
-	return advice, nil
+	p := Production{TopicDurability: server.Capabilities().TopicDurability}
+	newInspector(cfg, catalog.Names{}, server, func(f inspect.Finding) { p.User = append(p.User, Advice(f)) }).CheckOwnUser(ctx)
+	return p, nil
 }
 
 // connectOnce returns a started driver with few connections. Unlike a starting gateway, it
