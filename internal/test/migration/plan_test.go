@@ -172,6 +172,25 @@ func TestPlanNamesWhatTheTargetWillRefuse(t *testing.T) {
 	})
 }
 
+func TestPlanAcceptsTopicsThatAReplicaCreatesMeanwhile(t *testing.T) {
+	t.Parallel()
+	var p *pair
+	p = ordersBetween(t, start(t), start(t, plugin.New("replica", plugin.Around(func(ctx context.Context, _ handler.Call,
+		req *kmsg.CreateTopicsRequest, next plugin.Next[*kmsg.CreateTopicsResponse],
+	) (*kmsg.CreateTopicsResponse, error) {
+		if req.ValidateOnly { // the plan has taken its snapshot
+			if _, err := kadm.NewClient(p.target.NewClient(t)).CreateTopics(ctx, 1, -1, nil, "state", "orders"); err != nil {
+				return nil, err
+			}
+		}
+		return next(ctx)
+	}))))
+	p.options.StateTopic = "state"
+	plan := p.plan()
+	require.False(t, migrate.HasErrors(plan.Findings), text(plan.Findings))
+	require.Equal(t, "create", plan.Topics[0].Action, "the snapshot is from before the creation")
+}
+
 func TestPlanEstimatesTheSizeOnTheTarget(t *testing.T) {
 	t.Parallel()
 	source := start(t)

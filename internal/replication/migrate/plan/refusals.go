@@ -29,8 +29,7 @@ func (p *planner) stateRefusal(ctx context.Context, _ *Plan) error {
 		return nil
 	}
 	err := p.Target.Retry(ctx, func() error {
-		_, err := p.profile.Validate(ctx, name, 1, provision.Target{Pair: p.Pair}.StateConfigs())
-		return err
+		return p.creationRefusal(ctx, name, 1, provision.Target{Pair: p.Pair}.StateConfigs())
 	})
 	if cluster.IsFatal(ctx, err) {
 		return err
@@ -41,12 +40,25 @@ func (p *planner) stateRefusal(ctx context.Context, _ *Plan) error {
 	return nil
 }
 
+// creationRefusal returns why the target would refuse to create a topic that the snapshot lacks, or nil. A running
+// replica may have created the topic since the snapshot, which is no obstacle.
+func (p *planner) creationRefusal(ctx context.Context, name string, partitions int, configs cluster.Configs) error {
+	_, refusal := p.profile.Validate(ctx, name, partitions, configs)
+	if !errors.Is(refusal, kerr.TopicAlreadyExists) {
+		return refusal
+	}
+	target, err := p.Target.Metadata(ctx)
+	if err != nil || target.MayHave(name) {
+		return err
+	}
+	return refusal // something that is not listed has the name, such as an Iggy topic without partitions
+}
+
 // topicRefusal returns why the target would refuse to give a topic its partitions or the configs for the copy, or nil.
 func (p *planner) topicRefusal(ctx context.Context, t *observe.Topic, configs cluster.Configs) error {
 	partitions := len(t.Partitions)
 	if !t.Target.Present() {
-		_, err := p.profile.Validate(ctx, t.Name, partitions, configs)
-		return err
+		return p.creationRefusal(ctx, t.Name, partitions, configs)
 	}
 	if t.Stored == nil {
 		if err := p.Target.ValidateConfigs(ctx, configs.ChangeToSet(kmsg.ConfigResourceTypeTopic, t.Name)); err != nil {
