@@ -55,6 +55,14 @@ func (i Inspector) note(text string, fields ...zap.Field) {
 	i.Report(Finding{Text: text, Fields: fields})
 }
 
+// ownUser returns a field that identifies the gateway's user.
+func (i Inspector) ownUser() zap.Field {
+	if i.UsesToken {
+		return zap.String("user", "of the gateway's token")
+	}
+	return zap.String("user", i.Client.Username)
+}
+
 // CheckServer checks the server's version, and the permission to read it. It reports no other error of that request.
 func (i Inspector) CheckServer(ctx context.Context) {
 	tested := i.Server.Capabilities().TestedVersions
@@ -62,7 +70,7 @@ func (i Inspector) CheckServer(ctx context.Context) {
 	switch {
 	case driver.Code(err) == ierror.UnauthorizedCode:
 		i.warn("the user may not read server information, so a crashed gateway is replaced only after its whole lease, and a server before 0.10 may execute a lost request late; give it the permission read_servers",
-			zap.String("user", i.Client.Username))
+			i.ownUser())
 	case err == nil && !slices.Contains(tested, stats.IggyServerVersion):
 		i.warn("the gateway has not been run against this version of Iggy; check it with doctor --self-test, and read docs/reference/tested.md before you rely on it",
 			zap.String("version", stats.IggyServerVersion), zap.String("made_for", strings.Join(tested, ", ")))
@@ -73,7 +81,7 @@ func (i Inspector) CheckServer(ctx context.Context) {
 func (i Inspector) CheckUsers(ctx context.Context) {
 	switch _, err := i.Server.ListUsers(ctx); {
 	case driver.Code(err) == ierror.UnauthorizedCode:
-		i.Report(Finding{Fatal: true, Serious: true, Fields: []zap.Field{zap.String("user", i.Client.Username)},
+		i.Report(Finding{Fatal: true, Serious: true, Fields: []zap.Field{i.ownUser()},
 			Text: "the user may not read users, so that the gateway does not start with authorization.authorizer: iggy; give it the permission read_users"})
 	case err != nil:
 		i.note("the gateway cannot see whether its user may read users, which authorization.authorizer: iggy needs; check again when the Iggy server responds", zap.Error(err))

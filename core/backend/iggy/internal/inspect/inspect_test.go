@@ -5,7 +5,9 @@ import (
 	"testing"
 
 	iggcon "github.com/apache/iggy/foreign/go/contracts"
+	ierror "github.com/apache/iggy/foreign/go/errors"
 	"github.com/stretchr/testify/require"
+	"go.uber.org/zap"
 
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/faketest"
@@ -30,6 +32,27 @@ func TestCheckBesideOthersThatWrite(t *testing.T) {
 			require.Equal(t, one.saved, saved)
 		})
 	}
+}
+
+// With a token, Client.Username is unused, and by default the name of Iggy's root user.
+func TestMissingPermissionNamesNoUnusedUser(t *testing.T) {
+	t.Parallel()
+	for usesToken, want := range map[bool]string{false: "iggy", true: "of the gateway's token"} {
+		var findings []Finding
+		Inspector{
+			Server: &faketest.Driver{Admin: refusingServer{}}, Client: driver.Config{Username: "iggy"}, UsesToken: usesToken,
+			Report: func(f Finding) { findings = append(findings, f) },
+		}.CheckServer(t.Context())
+		require.Len(t, findings, 1)
+		require.Equal(t, []zap.Field{zap.String("user", want)}, findings[0].Fields)
+	}
+}
+
+// refusingServer treats the gateway as a user without read_servers.
+type refusingServer struct{ *faketest.Server }
+
+func (refusingServer) Stats(context.Context) (*iggcon.Stats, error) {
+	return nil, ierror.ErrUnauthorized
 }
 
 // lateServer writes what it was sent once that is more than it keeps, and others, in

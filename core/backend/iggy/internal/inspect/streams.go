@@ -64,7 +64,7 @@ func (i Inspector) checkOtherStreams(ctx context.Context) error {
 	streams, err := i.Server.StreamNames(ctx)
 	if driver.Code(err) == ierror.UnauthorizedCode {
 		i.note("the user may not list streams, so those that are not exposed to Kafka clients are unknown; give it the permission read_streams to see them",
-			zap.String("user", i.Client.Username))
+			i.ownUser())
 		return nil
 	}
 	used := append(i.Names.Streams(), i.InternalStream)
