@@ -35,11 +35,17 @@ func (b *Backend) Observe(o Observer) { b.observer.Store(&o) }
 // Append implements backend.Logs.
 func (b *Backend) Append(ctx context.Context, batches []backend.Append) []backend.Appended {
 	results := b.Backend.Append(ctx, batches)
-	observe := b.observer.Load()
-	for i := 0; observe != nil && i < min(len(results), len(batches)); i++ {
+	for i := range min(len(results), len(batches)) {
 		if r := &results[i]; r.Err == nil && !r.Duplicate {
-			(*observe)(batches[i].Partition, r.BaseOffset)
+			b.Report(batches[i].Partition, r.BaseOffset)
 		}
 	}
 	return results
+}
+
+// Report tells the observer of a batch that has just been stored. Imports into mirrors need that, because they bypass Append.
+func (b *Backend) Report(p backend.Partition, baseOffset int64) {
+	if observe := b.observer.Load(); observe != nil {
+		(*observe)(p, baseOffset)
+	}
 }

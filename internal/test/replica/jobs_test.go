@@ -61,3 +61,20 @@ func TestAReplicaFollowsFailedJobsUntilTheirGroupIsDeleted(t *testing.T) {
 		}
 	})
 }
+
+func TestACopyWithAnOldTimestampIsDatedByItsArrival(t *testing.T) {
+	eachReplica(t, func(t *testing.T, s *scene) {
+		for _, g := range s.replicas {
+			s.start(g)
+		}
+		s.awaitCopied(s.replica)
+		s.must(s.replica, "groups reset local --topic orders --to-latest --execute")
+		time.Sleep(10 * time.Minute)
+		producer := s.Client(kgo.SeedBrokers(s.source.Address()))
+		defer producer.Close()
+		late := &kgo.Record{Topic: "orders", Timestamp: time.Now().Add(-72 * time.Hour)}
+		require.NoError(t, producer.ProduceSync(t.Context(), late).FirstErr())
+		time.Sleep(90 * time.Second)
+		require.Regexp(t, `local +classic +\S+ +Empty +1 +1m\d+s`, s.must(s.replica, "groups list"))
+	})
+}
