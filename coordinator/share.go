@@ -54,8 +54,9 @@ var ErrFailedJobs = errors.New("run groups retry or groups drop first")
 type FailedJobs interface {
 	// CheckDeletion returns an error that wraps [ErrFailedJobs] if a group or its offsets must not be deleted.
 	CheckDeletion(ctx context.Context, group string) error
-	// CountLosses calls deleteTopics once. It counts and logs the failed jobs that have gone with the named topics.
-	CountLosses(ctx context.Context, topics []string, deleteTopics func())
+	// CountLosses calls remove once, which deletes the named topics or some of their records. It counts and logs the failed
+	// jobs that have gone with those.
+	CountLosses(ctx context.Context, topics []string, remove func())
 }
 
 // ShareOffset is the progress of a share group in one partition.

@@ -3,6 +3,8 @@ package groupapi
 import (
 	"context"
 	"errors"
+	"slices"
+	"strings"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
@@ -27,6 +29,17 @@ func CheckCommitDeletion(ctx context.Context, partitions coordinator.SharePartit
 		return nil
 	}
 	return CheckDeletion(ctx, partitions, group)
+}
+
+// CountTrimmedLetters calls trim once, which deletes records of the named topics. The open dead letters among those count
+// as dropped. partitions may be nil.
+func CountTrimmedLetters(ctx context.Context, partitions coordinator.SharePartitions, topics []string, trim func()) {
+	hasLetters := func(topic string) bool { return strings.HasPrefix(topic, failedjobs.LetterTopicPrefix) }
+	if jobs, ok := partitions.(coordinator.FailedJobs); ok && slices.ContainsFunc(topics, hasLetters) {
+		jobs.CountLosses(ctx, topics, trim)
+		return
+	}
+	trim()
 }
 
 // DeletionCode returns the code and the message for an error of [CheckDeletion] or of a deletion. A group with failed jobs

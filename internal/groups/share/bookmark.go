@@ -13,7 +13,8 @@ import (
 	"github.com/iggykafka/gateway/internal/groups/share/window"
 )
 
-// maxBookmarkMetadata is below Kafka's default for offset.metadata.max.bytes, so that any cluster accepts a copy.
+// maxBookmarkMetadata limits the closed ranges in a bookmark's metadata. Even with the count of expired letters, that stays
+// below Kafka's default for offset.metadata.max.bytes, so that any cluster accepts a copy.
 const maxBookmarkMetadata = 4000
 
 // queue is a share group together with one topic that it reads.
@@ -67,6 +68,13 @@ func (b bookmark) metadata() string {
 		entries = append(entries, fmt.Sprint(expiredEntry, b.expired))
 	}
 	return strings.Join(entries, " ")
+}
+
+// fits reports whether the bookmark may be stored. The count of expired letters is left out. It grows by itself, and must
+// not keep an operator from closing the oldest letters.
+func (b bookmark) fits() bool {
+	b.expired = 0
+	return len(b.metadata()) <= maxBookmarkMetadata
 }
 
 // end returns the offset from which all letters are open.

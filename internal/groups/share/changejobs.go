@@ -22,7 +22,8 @@ var (
 	ErrUnknownAction = errors.New("the action must be retry or drop")
 	ErrMirroredJobs  = errors.New("the topic is a mirror; promote it first, or retry or drop its jobs on the source if the workers still run there")
 	ErrNotBegun      = errors.New("the group has no start offset in the job's partition; start a worker first")
-	ErrTooScattered  = errors.New("too many single dead letters are closed between open ones; retry or drop the oldest ones first, which may have expired")
+	ErrTooScattered  = errors.New("too many single dead letters are closed between open ones, so the remaining jobs stay listed; " +
+		"retry or drop the first ones that groups failed lists (expired ones need groups drop --job), and then try again")
 )
 
 var errOlderLeader = fmt.Errorf("%w: the partition's leader runs an older release", backend.ErrUnavailable)
@@ -141,7 +142,7 @@ func (j jobs) closeLetters(ctx context.Context, action failedjobs.Action, indexe
 		return tally, nil
 	}
 	after := x.closing(ranges...)
-	if len(after.bookmark.metadata()) > maxBookmarkMetadata {
+	if !after.bookmark.fits() {
 		return failedjobs.Tally{}, ErrTooScattered
 	}
 	if action == failedjobs.Retry {

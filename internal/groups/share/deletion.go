@@ -11,6 +11,7 @@ import (
 
 	"github.com/iggykafka/gateway/coordinator"
 	"github.com/iggykafka/gateway/core/backend"
+	"github.com/iggykafka/gateway/core/cluster"
 	"github.com/iggykafka/gateway/internal/groups/failedjobs"
 )
 
@@ -155,9 +156,13 @@ func (s *Service) droppableJobs(ctx context.Context, group string, topic backend
 
 // CountLosses implements coordinator.FailedJobs. The periodic work would count the jobs too, but not the letters of the
 // last seconds, which it has not indexed yet. It makes up for any step that fails here.
-func (s *Service) CountLosses(ctx context.Context, topics []string, deleteTopics func()) {
+func (s *Service) CountLosses(ctx context.Context, topics []string, remove func()) {
+	if !cluster.IsController(s.log.gateways) { // only the controller counts letters
+		remove()
+		return
+	}
 	queues, hasGroups := s.indexLettersIn(ctx, topics)
-	deleteTopics()
+	remove()
 	if !hasGroups {
 		return
 	}

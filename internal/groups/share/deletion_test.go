@@ -2,6 +2,7 @@ package share
 
 import (
 	"context"
+	"slices"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -157,6 +158,116 @@ func TestKeptJobsInALostTailAreCounted(t *testing.T) {
 		q.lists("0 dead-letter rejected 1", "1 dead-letter rejected 1")
 		q.hasDropped(1, 0)
 	})
+}
+
+// shortened shows one log as if it had lost its records from an offset on.
+type shortened struct {
+	backend.Backend
+	id  backend.Partition
+	end int64
+}
+
+func (s shortened) Bounds(ctx context.Context, id backend.Partition) (backend.Bounds, error) {
+	bounds, err := s.Backend.Bounds(ctx, id)
+	if id == s.id {
+		bounds.End = s.end
+	}
+	return bounds, err
+}
+
+func (s shortened) Read(ctx context.Context, r backend.Read) ([]byte, backend.Bounds, error) {
+	r.MaxBytes, r.AtLeastOne = 1, true // no batch beyond the end comes along
+	return s.Backend.Read(ctx, r)
+}
+
+func TestLettersInALostTailAreCounted(t *testing.T) {
+	eachLetterTopic(t, func(t *testing.T, q failedQueue) {
+		q.produce("d")
+		q.settleAll(window.Reject)
+		q.lists("2 resting failed 5", "0 dead-letter rejected 1", "1 dead-letter rejected 1", "3 dead-letter rejected 1")
+		q.store.Backend = shortened{q.store.Backend, backend.Partition{Topic: q.topic(q.letterTopic).ID}, 2}
+		q.store.lostAt.Store(100) // begins a leader epoch, in which the jobs' log is whole
+		q.lists("2 resting failed 5", "0 dead-letter rejected 1", "1 dead-letter rejected 1")
+		q.hasDropped(1, 0)
+	})
+}
+
+func TestANewLeaderEpochLosesNoLetter(t *testing.T) {
+	eachLetterTopic(t, func(t *testing.T, q failedQueue) {
+		_, err := q.store.DeleteRecords(t.Context(), q.jobs, 1)
+		require.NoError(t, err)
+		time.Sleep(2 * letterCountInterval)
+		q.store.lostAt.Store(100)
+		q.hasDropped(1, 0)
+	})
+}
+
+func TestLettersAreMissingIfOthersHaveTakenTheirOffsets(t *testing.T) {
+	run := func(first, last, original int64) letterRun {
+		return letterRun{Range: window.Range{First: first, Last: last}, original: original}
+	}
+	old := letterIndex{open: []letterRun{run(0, 5, 10), run(8, 9, 30)}}
+	require.Empty(t, old.missingIn([]letterRun{run(0, 5, 10), run(8, 12, 30)}))
+	require.Equal(t, []window.Range{{First: 0, Last: 0}, {First: 3, Last: 5}, {First: 8, Last: 9}},
+		old.missingIn([]letterRun{run(1, 2, 11), run(3, 8, 50)}))
+}
+
+func TestAnExpiredJobIsNotCountedAgainAfterItsBookmarkHasMoved(t *testing.T) {
+	eachLetterTopic(t, func(t *testing.T, q failedQueue) {
+		_, err := q.store.DeleteRecords(t.Context(), q.jobs, 2)
+		require.NoError(t, err)
+		time.Sleep(2 * letterCountInterval)
+		letters := backend.Partition{Topic: q.topic(q.letterTopic).ID}
+		require.NoError(t, q.openLetters.bookmarks.commit(t.Context(), queue{"g", "jobs"}, letters, bookmark{first: 1}))
+		q.hasDropped(2, 0)
+	})
+}
+
+func TestARetryAmongManyExpiredJobsRunsEachOtherJobOnce(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const pairs = 1100
+		f := newFixture(t, nil)
+		f.produce(slices.Repeat([]string{"job"}, 2*pairs)...)
+		var jobs []window.DeadLetter // every other one will expire
+		for i := range int64(pairs) {
+			for _, offset := range []int64{i, pairs + i} {
+				jobs = append(jobs, window.DeadLetter{Range: window.Range{First: offset, Last: offset}, Count: 1})
+			}
+		}
+		f.settleAll(window.Accept)
+		writer := letterWriter{store: f.store, bookmarks: f.openLetters.bookmarks, losses: f.losses, log: zap.NewNop()}
+		for i := range jobs {
+			_, err := writer.write(t.Context(), key{"g", f.jobs}, Config{}, jobs[i:i+1], false)
+			require.NoError(t, err)
+		}
+		_, err := f.store.DeleteRecords(t.Context(), f.jobs, pairs)
+		require.NoError(t, err)
+
+		var ran int64
+		work := func() { ran += f.settleAll(window.Accept) }
+		_, err = f.changeAll(failedjobs.Retry, work)
+		require.ErrorIs(t, err, ErrTooScattered)
+		work()
+		require.Len(t, f.failedJobs(), 2*pairs-int(ran))
+
+		for offset := range int64(200) { // as the error advises
+			f.changes(failedjobs.Drop, offset, failedjobs.Tally{Letters: 1})
+		}
+		_, err = f.changeAll(failedjobs.Retry, work)
+		require.NoError(t, err)
+		work()
+		require.EqualValues(t, pairs, ran)
+		require.Len(t, f.failedJobs(), pairs-200)
+	})
+}
+
+func TestTheOldestLetterOfAFullBookmarkCanBeClosed(t *testing.T) {
+	x := &letterIndex{scanned: 10_000, open: []letterRun{{Range: window.Range{Last: 9999}}}}
+	for offset := int64(1); offset < 2000; offset += 2 {
+		x = x.closing(window.Range{First: offset, Last: offset})
+	}
+	x.counted = 1000 // retention has deleted some jobs since
+	require.True(t, x.closing(window.Range{}).bookmark.fits())
 }
 
 func TestExpiredJobsAreCountedOnceAndStayListed(t *testing.T) {

@@ -23,6 +23,8 @@ type letterIndex struct {
 	// logStarts, which is nil until openLetters.countExpired has run.
 	counted   int64
 	logStarts logStarts
+	// replaced is the index that this one replaces, until this one has read its whole log and can be compared with it.
+	replaced *letterIndex
 }
 
 // letterRun is a range of letters whose originals follow each other in one partition, from the offset original on.
@@ -34,6 +36,11 @@ type letterRun struct {
 
 func (r letterRun) continuesWith(l letter) bool {
 	return r.Last+1 == l.at && r.partition == l.partition && r.original+r.Len() == l.offset
+}
+
+// agreesWith reports whether two runs name the same jobs where they overlap.
+func (r letterRun) agreesWith(other letterRun) bool {
+	return r.partition == other.partition && r.original-r.First == other.original-other.First
 }
 
 func lettersIn(runs []letterRun) (letters int64) {
@@ -107,6 +114,29 @@ func (x *letterIndex) lose(ranges ...window.Range) int64 {
 		x.remove(r)
 	}
 	return max(before-max(lettersIn(x.open)-x.counted, 0), 0)
+}
+
+// missingIn returns the open letters that some runs lack, or that name other jobs there.
+func (x *letterIndex) missingIn(runs []letterRun) (missing []window.Range) {
+	for _, run := range x.open {
+		for len(runs) > 0 && runs[0].Last < run.First {
+			runs = runs[1:]
+		}
+		next := run.First
+		for i := 0; i < len(runs) && runs[i].First <= run.Last; i++ {
+			if !run.agreesWith(runs[i]) {
+				continue
+			}
+			if next < runs[i].First {
+				missing = append(missing, window.Range{First: next, Last: runs[i].First - 1})
+			}
+			next = runs[i].Last + 1
+		}
+		if next <= run.Last {
+			missing = append(missing, window.Range{First: next, Last: run.Last})
+		}
+	}
+	return missing
 }
 
 // closing returns the index that results from closing some ranges. Its bookmark has as few closed ranges as possible.

@@ -40,8 +40,21 @@ func (o *openLetters) reportUnmarked(ctx context.Context, q queue, id backend.Pa
 
 // reportMoved counts the open letters that somebody has closed by committing another bookmark, as groups reset does.
 func (o *openLetters) reportMoved(q queue, x *letterIndex, moved bookmark) {
-	if !x.copied {
-		o.report(q, lostBookmark, x.lose(window.Range{Last: moved.first - 1})+x.lose(moved.closed...))
+	o.report(q, lostBookmark, x.lose(window.Range{Last: moved.first - 1})+x.lose(moved.closed...))
+}
+
+// reportVanished counts the open letters that the index before x had, and that the log has lost since. x has read the whole log.
+func (o *openLetters) reportVanished(ctx context.Context, q queue, id backend.Partition, x *letterIndex, logStart int64) {
+	old := x.replaced
+	if old == nil {
+		return
+	}
+	x.replaced = nil
+	o.reportDeleted(ctx, q, id, old, logStart)
+	o.report(q, lostLetterTail, old.lose(old.missingIn(x.open)...))
+	// The new bookmark may lack the number of expired letters, which must not be counted again.
+	if x.counted <= old.counted {
+		x.counted, x.logStarts = old.counted, old.logStarts
 	}
 }
 

@@ -95,28 +95,33 @@ func (o *openLetters) update(ctx context.Context, q queue, indexes letterIndexes
 		return err
 	}
 	for id, x := range indexes {
-		mark, exists := marks[id]
-		switch {
-		case !exists:
-			o.reportUnmarked(ctx, q, id, x)
-		case !mark.equal(x.bookmark):
-			o.reportMoved(q, x, mark)
-		case x.epoch == o.log.leaderEpoch(id):
-			continue
+		if _, exists := marks[id]; !exists {
+			o.reportUnmarked(ctx, q, id, cmp.Or(x.replaced, x))
+			delete(indexes, id)
 		}
-		delete(indexes, id)
 	}
 	for id, mark := range marks {
-		if indexes[id] == nil {
-			indexes[id] = &letterIndex{
-				bookmark: mark, epoch: o.log.leaderEpoch(id), scanned: mark.first, copied: isMirror(ctx, o.log, id.Topic), counted: mark.expired,
-			}
+		if x := indexes[id]; x == nil || !mark.equal(x.bookmark) || x.epoch != o.log.leaderEpoch(id) {
+			indexes[id] = o.replace(ctx, q, id, x, mark)
 		}
 		if err := o.scan(ctx, q, id, indexes[id]); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+// replace returns an index that has yet to read its log. old is the one that another bookmark or a new leader epoch has
+// outdated, or nil.
+func (o *openLetters) replace(ctx context.Context, q queue, id backend.Partition, old *letterIndex, mark bookmark) *letterIndex {
+	x := &letterIndex{
+		bookmark: mark, epoch: o.log.leaderEpoch(id), scanned: mark.first, copied: isMirror(ctx, o.log, id.Topic), counted: mark.expired,
+	}
+	if old != nil && !old.copied {
+		x.replaced = cmp.Or(old.replaced, old)
+		o.reportMoved(q, x.replaced, mark)
+	}
+	return x
 }
 
 // scan makes an index follow its log. After an error, the next call continues where this one has stopped.
@@ -134,6 +139,7 @@ func (o *openLetters) scan(ctx context.Context, q queue, id backend.Partition, x
 		}
 		x.add(letters, next)
 	}
+	o.reportVanished(ctx, q, id, x, bounds.Start)
 	return nil
 }
 

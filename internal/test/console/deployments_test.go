@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/iggykafka/gateway/app"
 	"github.com/iggykafka/gateway/app/gatewaytest"
 	"github.com/iggykafka/gateway/core/backend/iggy/iggytest"
 )
@@ -59,24 +60,24 @@ func TestAnOldFormIsRefusedForANewGroupAtTheSameOffsets(t *testing.T) {
 	t.Parallel()
 	eachDeployment(t, func(t *testing.T, g running) {
 		g.create(t, "jobs", 1, numberedRecords("jobs", 1, 3)...)
-		read := map[string]func(){
-			"billing": func() { g.commit(t, "billing", "jobs", 3) },
-			"workers": func() { g.work(t, "jobs", 3, kgo.AckAccept) },
-		}
-		for _, group := range []string{"workers", "billing"} {
-			read[group]()
-			forms := map[string]string{"delete-group?name=" + group: "", "reset-offsets?to=earliest&name=" + group: ""}
-			for path := range forms {
-				forms[path] = hiddenFields(t, g.page(t, path)) + "confirm=" + group
-			}
-			g.deleteGroup(t, group)
-			time.Sleep(2 * time.Millisecond) // commits are dated in milliseconds
-			read[group]()
-			for path, form := range forms {
-				g.submit(t, path, form, http.StatusConflict, "have changed since this form was opened")
-			}
-		}
+		g.refusesOldForms(t, "workers", func() { g.work(t, "jobs", 3, kgo.AckAccept) })
+		g.refusesOldForms(t, "billing", func() { g.commit(t, "billing", "jobs", 3) })
 	})
+}
+
+// refusesOldForms opens the forms of a group that read creates, replaces that group, and submits them.
+func (g running) refusesOldForms(t *testing.T, group string, read func()) {
+	read()
+	forms := map[string]string{"delete-group?name=" + group: "", "reset-offsets?to=earliest&name=" + group: ""}
+	for path := range forms {
+		forms[path] = hiddenFields(t, g.page(t, path)) + "confirm=" + group
+	}
+	g.deleteGroup(t, group)
+	time.Sleep(2 * time.Millisecond) // commits are dated in milliseconds
+	read()
+	for path, form := range forms {
+		g.submit(t, path, form, http.StatusConflict, "have changed since this form was opened")
+	}
 }
 
 func TestDeletionsTellOfFailedJobs(t *testing.T) {
@@ -107,6 +108,36 @@ func TestDeletionsTellOfFailedJobs(t *testing.T) {
 			assert.Contains(c, metrics, `share_delivery_limit_records_total{outcome="dropped"} 2`+"\n")
 		}, time.Minute, 50*time.Millisecond)
 	})
+}
+
+func TestTrimmingNewDeadLettersCountsThem(t *testing.T) {
+	t.Parallel()
+	g := run(t, acting())
+	g.create(t, "jobs", 1, numberedRecords("jobs", 0, 2)...)
+	g.work(t, "jobs", 3, kgo.AckReject)
+	// Any query about failed jobs would make the gateway read the letters.
+	var ends kadm.ListedOffsets
+	require.Eventually(t, func() bool {
+		ends, _ = g.admin.ListEndOffsets(t.Context(), "dlq.auto.jobs.letters")
+		return ends["dlq.auto.jobs.letters"][0].Offset == 3
+	}, time.Minute, 10*time.Millisecond)
+	_, err := g.admin.DeleteRecords(t.Context(), ends.Offsets())
+	require.NoError(t, err)
+	_, metrics := request(t, g.url+"/metrics", "")
+	require.Contains(t, metrics, `share_delivery_limit_records_total{outcome="dropped"} 3`+"\n")
+}
+
+func TestAReplicaShowsClientsAndRefusesOldForms(t *testing.T) {
+	t.Parallel()
+	primary := run(t)
+	primary.create(t, "orders", 1, numberedRecords("orders", 1, 3)...)
+	g := run(t, acting(), gatewaytest.Config(func(c *app.Config) { c.Replica.Source = []string{primary.addr} }))
+	g.eventuallyShows(t, "topic?name=orders", `3 records .* Gateway:replica`)
+	reader := g.connect(t, kgo.ClientID("reporting"), kgo.ConsumeTopics("orders"))
+	require.NoError(t, reader.PollFetches(t.Context()).Err())
+	g.eventuallyShows(t, "topic?name=orders", "reporting")
+
+	g.refusesOldForms(t, "local", func() { g.commit(t, "local", "orders", 3) })
 }
 
 func TestOldTimestampsAreDatedByTheirArrival(t *testing.T) {
