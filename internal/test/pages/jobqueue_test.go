@@ -64,7 +64,13 @@ func checkJobRecipes(t *testing.T, binary string) {
 	s.must("echo expired | kafka-gateway produce jobs")
 	work(kgo.AckReject)
 	s.must("kafka-gateway topics trim jobs --before -1")
-	s.must(pagetest.Read(t, repository.Path("docs/reference/groups.md")).Block(t, `.state == "expired"`))
-	require.Equal(t, "expired", work(kgo.AckAccept))
+	reference := pagetest.Read(t, repository.Path("docs/reference/groups.md"))
+	s.must(reference.Block(t, "kafka-gateway produce jobs -f json"))
+	require.Equal(t, "expired", work(kgo.AckReject))
+	require.NotContains(t, s.must(failed), "expired")
+
+	s.must("kafka-gateway topics trim jobs --before -1")
+	require.Contains(t, s.must(failed), "expired")
+	s.must(reference.Block(t, "xargs"))
 	require.NotContains(t, s.must(failed), "jobs")
 }
