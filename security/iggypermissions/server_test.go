@@ -113,6 +113,11 @@ func pick[T any](random *rand.Rand, from map[string]T) T {
 	return from[names[random.IntN(len(names))]]
 }
 
+var topicOperations = []kmsg.ACLOperation{
+	kmsg.ACLOperationRead, kmsg.ACLOperationWrite, kmsg.ACLOperationDescribe, kmsg.ACLOperationDescribeConfigs,
+	kmsg.ACLOperationAlter, kmsg.ACLOperationAlterConfigs, kmsg.ACLOperationDelete, kmsg.ACLOperationCreate,
+}
+
 // The mapping agrees with the real server: for each permission, the authorizer
 // allows over Kafka's protocol what the server allows over Iggy's.
 func TestTheServerDecidesTheSame(t *testing.T) {
@@ -140,9 +145,12 @@ func TestTheServerDecidesTheSame(t *testing.T) {
 		require.NoError(t, err)
 		u := native{t, sdktest.Connect(t, server, user, "secret"), root, user}
 		for _, topic := range []string{"t", "other"} {
-			for op, may := range u.topic(topic) {
-				require.Equal(t, may, a.may(t, user, op, kmsg.ACLResourceTypeTopic, topic), "%s: %s %s", name, op, topic)
+			// The authorizer decides first, because Iggy 0.10 drops the permissions on a topic that the user deletes.
+			allowed := map[kmsg.ACLOperation]bool{}
+			for _, op := range topicOperations {
+				allowed[op] = a.may(t, user, op, kmsg.ACLResourceTypeTopic, topic)
 			}
+			require.Equal(t, u.topic(topic), allowed, "%s: %s", name, topic)
 		}
 		for op, may := range u.servers() {
 			require.Equal(t, may, a.may(t, user, op, kmsg.ACLResourceTypeCluster, security.ClusterName), "%s: %s cluster", name, op)
