@@ -45,7 +45,7 @@ func Shards(n int) Option {
 }
 
 // NoFsync spares a real server the wait for a disk. Its data still survives kill -9. Server 0.8 does not sync, and
-// every server keeps its files in memory if the system has room for them.
+// a later server keeps its files in memory if the system has room for them.
 func NoFsync() Option {
 	return func(o *options) { o.noFsync = true }
 }

@@ -37,7 +37,7 @@ func Real(t testing.TB, opts ...Option) *Process {
 	dir := logs
 	if o.smallDisk {
 		dir = mountSmallDisk(t)
-	} else if o.noFsync {
+	} else if o.noFsync && o.version != V08 { // the gateway probes 0.8 by its count of bytes written, which lacks those to memory
 		dir = memoryDir(t)
 	}
 	p, err := newProcess(binary, dir, o)
