@@ -34,7 +34,7 @@ func planTopicDeletion(ctx context.Context, admin adminClient, topics []string) 
 		report.add(topic.Topic, "would be deleted, with "+english.Plural(len(topic.Partitions), "partition", "")+droppedJobsNote(jobs[topic.Topic]), topic.Err)
 	}
 	plan, err := report.resultAndErrors()
-	if jobsErr != nil && plan != nil {
+	if jobsErr != nil {
 		plan = withWarning(plan, "some failed jobs of share groups may not be counted: "+jobsErr.Error())
 	}
 	return plan, err
