@@ -54,7 +54,8 @@ func SharedAt(t testing.TB, v Version) *Common {
 }
 
 func (s *sharedServer) start(binary string, v Version) (err error) {
-	if s.dir, err = os.MkdirTemp(memoryRoot(), "iggytest"); err != nil {
+	s.dir, err = os.MkdirTemp(memoryRoot(), "iggytest")
+	if err != nil {
 		return err
 	}
 	if s.process, err = newProcess(binary, s.dir, collect([]Option{At(v), NoFsync()})); err != nil {
