@@ -101,6 +101,7 @@ func InspectDeployment(ctx context.Context, cfg Config, users bool, shared *Shar
 	}
 	i.CheckInternalAccess(ctx)
 	i.CheckDurability(ctx)
+	i.CheckRestarts(ctx)
 	i.CheckClock(ctx)
 	i.CheckTopics(ctx)
 	i.CheckGrowth(ctx)
@@ -115,6 +116,8 @@ func InspectDeployment(ctx context.Context, cfg Config, users bool, shared *Shar
 type Production struct {
 	// User has a warning if the gateway is Iggy's root user.
 	User []Advice
+	// Copies has a warning if some topics of a cluster stop when one node does.
+	Copies []Advice
 	// TopicDurability is true if the server syncs the topics for which the gateway asks that, whatever its own settings are.
 	TopicDurability bool
 }
@@ -128,6 +131,8 @@ func InspectProduction(ctx context.Context, cfg Config, log *zap.Logger) (Produc
 	defer server.Close()
 	p := Production{TopicDurability: server.Capabilities().TopicDurability}
 	newInspector(cfg, catalog.Names{}, server, func(f inspect.Finding) { p.User = append(p.User, Advice(f)) }).CheckOwnUser(ctx)
+	names, _ := cfg.names() // Validate reports invalid entries; the valid ones are checked
+	newInspector(cfg, names, server, func(f inspect.Finding) { p.Copies = append(p.Copies, Advice(f)) }).CheckReplicas(ctx)
 	return p, nil
 }
 

@@ -50,5 +50,5 @@ func (i Inspector) CheckCluster() {
 	if len(i.Client.Addresses()) == 1 {
 		i.note("iggy.address names one node, so the gateway cannot start while that node is down; list all nodes, separated by commas")
 	}
-	i.warn("support for Iggy clusters is experimental; read docs/reference/deployment.md")
+	i.note("support for Iggy clusters is a preview, because Apache has fixed faults of clusters since Iggy 0.10.0; read docs/reference/deployment.md")
 }
