@@ -33,6 +33,14 @@ type Capabilities struct {
 	// SparseOffsets is true if a log can have offset gaps of any width that never held
 	// an acknowledged message. Readers then pass a gap at once and do not report it.
 	SparseOffsets bool
+	// DenseIfSynced limits SparseOffsets to the topics without DurabilitySynced. In the others, a gap after the start
+	// of the log is a failed read.
+	DenseIfSynced bool
+	// CrashKeepsOffsets is true if a topic with DurabilityBuffered never gives out an offset again that a crash has
+	// lost. Polled.Current and the statistics of such a topic can name a skipped offset, which has no message.
+	CrashKeepsOffsets bool
+	// SegmentsReturn is true if the last deleted segment of a log can be back for a while after a restart.
+	SegmentsReturn bool
 	// StaleReads is true if a poll can show less than the server has acknowledged, as
 	// a cluster node does that lags behind. A short log then is no proof of a loss.
 	StaleReads bool

@@ -21,6 +21,7 @@ type server010 struct{ *Driver }
 
 func (d server010) capabilities(caps *driver.Capabilities) {
 	caps.Protocol, caps.TestedVersions = driver.Protocol010, []string{"0.10.0"}
+	caps.DenseIfSynced, caps.SegmentsReturn, caps.CrashKeepsOffsets = true, true, !d.nodes.Replicated()
 	caps.TopicReplicas, caps.LateWrites, caps.LimitedPolls = true, true, true
 	caps.Barrier, caps.Incarnations, caps.Arrivals, caps.Segments = d, d, d, d
 	caps.ExternalGroups, caps.Sessions, caps.Encryption = d, d, d
