@@ -49,7 +49,8 @@ func (b *box) lastMessage(at driver.Topic) message.Message {
 	return polled.Messages[0]
 }
 
-// Sends name their topic, so one that is late can reach a new topic of the same name.
+// Sends name their topic, so one that is late can reach a new topic of the same name. Iggy 0.10 refuses such a send, so
+// there the message can only be a native client's copy.
 func TestLateWriteToARecreatedTopic(t *testing.T) {
 	t.Parallel()
 	iggytest.EachVersion(t, func(t *testing.T, start iggytest.Start) {
@@ -57,18 +58,24 @@ func TestLateWriteToARecreatedTopic(t *testing.T) {
 		p, at := b.topic("t")
 		for _, takeover := range []bool{true, false} {
 			b.insistOn(p, by(2, 0, "old"))
-			late := b.lastMessage(at)
+			late, former := b.lastMessage(at), b.cached(p).At
 			late.Header.Checksum, late.Header.Offset, late.Header.Timestamp = 0, 0, 0 // as it was sent
 			if takeover {
 				b.reopen()
 			}
 			require.NoError(t, b.store.DeleteTopic(t.Context(), p.Topic))
 			p, _ = b.topic("t")
+			want := []string{"native", "new"}
+			if caps := b.store.server.Capabilities(); caps.Incarnations != nil {
+				_, err := b.store.server.Send(t.Context(), former, 0, driver.Encode(caps.Layout, []message.Message{late}))
+				require.True(t, driver.IsMissing(err), "%v", err)
+				want = []string{"old", "native", "new"}
+			}
 			b.native(at, late, native("native", 1))
 			b.insistOn(p, by(1, 0, "new"))
-			require.Equal(t, []string{"native", "new"}, b.readValues(p))
+			require.Equal(t, want, b.readValues(p))
 			b.reopen()
-			require.Equal(t, []string{"native", "new"}, b.readValues(p))
+			require.Equal(t, want, b.readValues(p))
 		}
 	})
 }

@@ -28,6 +28,9 @@ type Batcher struct {
 	// message that a gateway wrote, and the Iggy server's for a message of a native client. A batch ends where
 	// that time changes.
 	LogAppendTime bool
+	// Writer names the journal and the partition of the messages. It lets the Batcher recognize the copies of
+	// transactional messages (see [IsCopy]). A copied record becomes an ordinary one, and a copied marker a gap.
+	Writer Writer
 	// Unreadable, if not nil, is called for each message that is skipped because it cannot be decoded. The
 	// error matches ErrUnreadable.
 	Unreadable func(offset int64, err error)
@@ -73,7 +76,7 @@ func (b *Batcher) Append(dst []byte, messages []Message, w Want) ([]byte, Batche
 	}
 	for a.done.Messages < len(messages) && a.message(&messages[a.done.Messages]) {
 		a.done.Messages++
-		if a.open && a.decoder.plain() {
+		if a.open && a.decoder.plain() && !a.copied {
 			a.addSimilar(messages[a.done.Messages:])
 		}
 	}
@@ -91,6 +94,9 @@ type appending struct {
 	start int    // the length of dst, at which those batches begin
 	done  Batched
 	begin int64 // the offset at which the next batch begins, so that it covers any gap before its first record
+	// copied is true if the last decoded message is the copy of a transactional one. A message with the same user
+	// headers may then still belong to a transaction.
+	copied bool
 
 	// These describe the batch that is being built after the end of out, if open is true.
 	open        bool
@@ -133,6 +139,14 @@ func (a *appending) message(m *Message) bool {
 		}
 		a.done.Next = offset + 1
 		return true
+	}
+	a.copied = a.decoder.transaction.label != "" && a.decoder.ownHeaders.isCopy(m.Header.Id, &a.Writer)
+	if a.copied && a.decoder.transaction.isMarker() {
+		a.done.Next = offset + 1
+		return true
+	}
+	if a.copied {
+		a.decoder.transaction = transaction{}
 	}
 	timestamp := a.decoder.time(m, a.LogAppendTime)
 	if a.decoder.transaction.isMarker() {

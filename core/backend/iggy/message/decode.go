@@ -163,6 +163,7 @@ func notNil(b []byte) []byte {
 type ownHeaders struct {
 	version, timestamp, value, envelope []byte
 	key, label, producer                []byte
+	writer, destination                 []byte
 	timestampKind                       byte
 	codec                               record.Codec
 }
@@ -215,6 +216,10 @@ func (f *ownHeaders) note(key []byte, kind byte, value []byte) {
 		f.label = value
 	case headerProducer:
 		f.producer = value
+	case headerWriter:
+		f.writer = value
+	case headerDestination:
+		f.destination = value
 	}
 }
 
@@ -268,8 +273,8 @@ func originTime(m *Message) int64 {
 
 func serverTime(m *Message) int64 { return int64(m.Header.Timestamp / 1000) }
 
-// time returns the timestamp of a message that has the header kafka.ts. This gateway writes that header as
-// text. Apache Iggy's own Kafka gateway writes an int64, in which −1 stands for a record without a timestamp.
+// time returns the timestamp of a message that has the header kafka.ts. The header is an int64, in which −1
+// stands for a record without a timestamp. Earlier versions of this gateway wrote it as text.
 func (f *ownHeaders) time(m *Message) (ms int64, err error) {
 	if string(f.timestamp) == timestampEpoch {
 		return 0, nil

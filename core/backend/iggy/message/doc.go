@@ -25,12 +25,12 @@
 //	codec of a compressed batch           user header kafka.c
 //	CreateTime in ms                      origin timestamp in µs, which is truncated to ms when it is read
 //	no timestamp (−1)                     origin timestamp 0, which is read as the server's append time
-//	timestamp 0                           origin timestamp 0, and user header kafka.ts = epoch
-//	timestamp below −1 or above 2^64/1000 origin timestamp 0, and user header kafka.ts = the ms as decimal text
+//	timestamp 0                           origin timestamp 0, and user header kafka.ts = 0
+//	timestamp below −1 or above 2^64/1000 origin timestamp 0, and user header kafka.ts = the ms
 //
-// A batch of Iggy 0.9 can span only 71 minutes, so a CreateTime outside that span is also stored in kafka.ts. Every
-// message that a gateway writes has the layout's version in the user header kafka.v, which is the byte 1. Where late
-// writes are fenced, it also has the writer epoch in kafka.w.
+// A batch of Iggy 0.9 or later can span only 71 minutes, so a CreateTime outside that span is also stored in kafka.ts.
+// That header is an int64 in ms, with −1 for no timestamp. Every message that a gateway writes has the layout's version
+// in the user header kafka.v, which is the byte 1. Where late writes are fenced, it also has kafka.d and kafka.w.
 //
 // The leader epoch and the CRC of a batch are not stored. Batches are rebuilt for consumers, and only transactional
 // ones have a producer.
@@ -39,8 +39,8 @@
 //
 // Headers are concatenated. Each key and each value is a kind (u8), a length (u32, little-endian) and the
 // bytes. The kinds are 1 raw, 2 string, 3 bool, 4–8 int8 to int128, 9–13 uint8 to uint128, and 14–15 floats.
-// The gateway writes string keys and raw values; a header name that is not UTF-8 gets a raw key. The server
-// stores the block without parsing it.
+// The gateway writes string keys and, except for kafka.ts, raw values. A header name that is not UTF-8 gets a raw
+// key. The server stores the block without parsing it.
 //
 // # Envelope
 //
@@ -99,6 +99,18 @@
 // with the partition's fences, and hides the message if it is a late write. A value of 8 bytes is an epoch
 // without a journal, which every gateway treats as its own.
 //
+// kafka.d directly precedes kafka.w, and takes 21 bytes. It names the destination of the send. Its value is a
+// little-endian u32, the sum of three numbers:
+//
+//   - the partition's index;
+//   - the first four bytes of the Kafka topic ID as a little-endian u32, but only on Iggy 0.10 or later;
+//   - the high 32 bits of the u64 product of 0x9e3779b97f4a7c15 and the bytes 4 to 9 of the message id, read as
+//     little-endian.
+//
+// If the journal is the gateway's own and the sum does not fit, a native client has copied the message. A copy is
+// never a late write, and belongs to no producer and no transaction. The copy of a marker is a gap. A message without
+// kafka.d counts as sent to the partition that has it.
+//
 // # Decoding
 //
 //   - No kafka.v header with a string key: a native client wrote the message (16_native). The record has a null
@@ -110,9 +122,9 @@
 //   - Unreadable messages (ErrUnreadable) have another version, a corrupt envelope (14_envelope_broken) or
 //     malformed user headers (17_broken_user_headers). Their offsets become gaps, because any native client can
 //     set kafka.v, and must not be able to stop the gateway.
-//   - Later versions of Apache Iggy's gateway write kafka.ts as an int64 in ms whenever the origin timestamp
-//     differs from the record's, with −1 for no timestamp. This package reads that form too
-//     (18_other_gateways). Those versions sort user headers by name, so the original header order is lost.
+//   - Earlier versions of this gateway wrote kafka.ts as text: the ms in decimal, or the word epoch for 0. This
+//     package reads that form too (21_timestamps_as_text).
+//   - Apache Iggy's gateway sorts user headers by name, so the original header order is lost (18_other_gateways).
 //
 // # Limits
 //
@@ -139,7 +151,7 @@
 //   - The user header kafka.v is the byte 2.
 //   - The user header kafka.p has two little-endian i64: the position at which the writer expected the message, and
 //     the largest timestamp of all earlier batches, or 0.
-//   - The user header kafka.w has the writer epoch, only where late writes are fenced.
+//   - The user headers kafka.d and kafka.w have the destination and the writer epoch, only where late writes are fenced.
 //   - The message id is random, and the origin timestamp is 0.
 //
 // To decode a partition, take its messages in order:

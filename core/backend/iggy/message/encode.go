@@ -2,10 +2,10 @@ package message
 
 import (
 	"bytes"
+	"encoding/binary"
 	"fmt"
 	"math"
 	"slices"
-	"strconv"
 	"unicode/utf8"
 
 	"github.com/iggykafka/gateway/core/record"
@@ -42,8 +42,8 @@ type encoder struct {
 	// envelopes is the number of records that needed an envelope.
 	envelopes int
 
-	digits [20]byte // memory for the text of a timestamp
-	names  [][]byte // memory for the header names that repeats sorts
+	time  [8]byte  // memory for the value of the header kafka.ts
+	names [][]byte // memory for the header names that repeats sorts
 }
 
 // begin prepares for the records of a batch.
@@ -99,10 +99,8 @@ func (e *encoder) stamp(ms int64) (origin uint64, header []byte) {
 		return uint64(ms) * 1000, nil
 	case ms == -1:
 		return 0, nil
-	case ms == 0:
-		return 0, append(e.digits[:0], timestampEpoch...)
 	}
-	return 0, strconv.AppendInt(e.digits[:0], ms, 10)
+	return 0, binary.LittleEndian.AppendUint64(e.time[:0], uint64(ms)) // #nosec G115 -- an i64
 }
 
 // valueMarker returns the value of the header kafka.value for a null or empty value, and otherwise "".
@@ -173,7 +171,7 @@ func (e *encoder) withoutEnvelope(m *Message, r *record.Record, ts []byte, marke
 	}
 	block := append(e.memory.take(size+e.reserved), e.common...)
 	if ts != nil {
-		block = appendEntry(block, kindString, headerTimestamp, nil, ts)
+		block = appendTimestamp(block, ts)
 	}
 	if marker != "" {
 		block = appendOwnHeader(block, headerValue, marker)
@@ -210,7 +208,7 @@ func (e *encoder) envelope(m *Message, r *record.Record, ts []byte) error {
 	}
 	block := append(e.memory.take(n+e.reserved), e.common...)
 	if ts != nil {
-		block = appendEntry(block, kindString, headerTimestamp, nil, ts)
+		block = appendTimestamp(block, ts)
 	}
 	m.UserHeaders = appendOwnHeader(block, headerEnvelope, envelopeVersion)
 	return nil

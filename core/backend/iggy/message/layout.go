@@ -24,7 +24,7 @@ const (
 	envelopeVersion = "\x01" // of headerEnvelope
 	valueNull       = "null"
 	valueEmpty      = "empty"
-	timestampEpoch  = "epoch"
+	timestampEpoch  = "epoch" // of headerTimestamp in its text form
 )
 
 // placeholder is the payload of a record whose value is null or empty, because Iggy refuses an empty
@@ -88,6 +88,14 @@ func appendEntry(block []byte, keyKind byte, prefix string, name, value []byte) 
 // appendOwnHeader appends one of the gateway's own headers.
 func appendOwnHeader(block []byte, key, value string) []byte {
 	return appendEntry(block, kindString, key, nil, []byte(value))
+}
+
+// appendTimestamp appends the header kafka.ts, whose value is a little-endian int64. Apache Iggy's gateway reads it
+// only if it has that kind.
+func appendTimestamp(block, value []byte) []byte {
+	block = appendEntry(block, kindString, headerTimestamp, nil, value)
+	block[len(block)-len(value)-fieldOverhead] = kindInt64
+	return block
 }
 
 // plainBlock is the block of a record with neither key nor headers, which has only the version header. It is

@@ -5,7 +5,6 @@ import (
 	"encoding/binary"
 	"fmt"
 	"math"
-	"slices"
 	"sync"
 
 	"github.com/iggykafka/gateway/core/record"
@@ -55,9 +54,6 @@ type stream struct {
 }
 
 var streams sync.Pool
-
-// blankWriter is the header of a zero Writer.
-var blankWriter = slices.Concat(writerPrefix, make([]byte, 16))
 
 // keepCommon moves the common user headers out of the memory that each record reuses.
 func (s *stream) keepCommon() {

@@ -99,7 +99,7 @@ func (t transaction) marker(m *Message) record.Marker {
 
 // Transactional reports whether a message is a transactional record or a marker, and returns
 // a batch that stands for it. A marker's batch is complete. A record's batch has only its
-// offset, attributes, producer id and producer epoch.
+// offset, attributes, producer id and producer epoch. It does not recognize copies; see [IsCopy].
 func Transactional(m *Message) (record.Batch, bool) {
 	var found ownHeaders
 	if !found.parse(m.UserHeaders, nil) || string(found.version) != layoutVersion {

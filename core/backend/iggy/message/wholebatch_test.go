@@ -16,6 +16,8 @@ const (
 	storedBatchHeaders = "02070000006b61666b612e76" + "0101000000" + "02" + // kafka.v
 		"02070000006b61666b612e70" + "0110000000" + "0700000000000000" + "ff67e5cf8b010000" + // kafka.p
 		"02070000006b61666b612e77" + "0110000000" + "0200000001000000" + "0900000000000000" // kafka.w
+	// storedDestination precedes kafka.w, except in the messages of earlier versions.
+	storedDestination  = "02070000006b61666b612e64" + "0104000000" + "07000000"             // kafka.d
 	storedBatchPayload = "000000012a05f200" + "00000041" + "00000004" + "02" + "5bfbae79" + // base offset, length, leader epoch, magic, CRC
 		"0000" + "00000001" + "0000018bcfe56800" + "0000018bcfe56800" + // attributes, last offset delta, timestamps
 		"0000000000000003" + "0001" + "0000000a" + // producer id, epoch, sequence
@@ -41,8 +43,9 @@ func TestStoredBatch(t *testing.T) {
 	_, _, placed := UnwrapBatch(&written)
 	require.False(t, placed)
 	PlaceBatch(&written, storedBatchMark, &record.Batch{LeaderEpoch: 4})
-	Writer{Journal: 9, Epoch: 1<<32 + 2}.Stamp(written.UserHeaders)
-	require.Equal(t, storedBatchHeaders, hex.EncodeToString(written.UserHeaders))
+	Writer{Journal: 9, Epoch: 1<<32 + 2, Partition: Partition{Topic: [16]byte{4}, Index: 3}}.Stamp(written.UserHeaders, ID{})
+	at := len(storedBatchHeaders) - 2*epochSize
+	require.Equal(t, storedBatchHeaders[:at]+storedDestination+storedBatchHeaders[at:], hex.EncodeToString(written.UserHeaders))
 	require.Equal(t, storedBatchPayload, hex.EncodeToString(written.Payload))
 
 	m := storedBatch(t)

@@ -3,6 +3,7 @@ package message
 import (
 	"bytes"
 	"fmt"
+	"slices"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -11,7 +12,7 @@ import (
 func TestWriterEpoch(t *testing.T) {
 	t.Parallel()
 	// A header value that ends like a writer header of journal 0 and epoch 0.
-	lookalike := append(bytes.Clone(writerPrefix), make([]byte, 16)...)
+	lookalike := bytes.Clone(blankWriter)
 	records := []Record{
 		{Timestamp: 1, Value: []byte("plain")},
 		{Timestamp: 2, Value: []byte("plain too")},
@@ -51,6 +52,52 @@ func TestWriterEpochWithoutJournal(t *testing.T) {
 	require.Equal(t, plainBlock, WithoutWriterEpoch(&m))
 }
 
+func TestWriterEpochHidesOnlySendsToItsPartition(t *testing.T) {
+	t.Parallel()
+	here := Partition{Topic: [16]byte{1, 2, 3, 4}, Index: 1}
+	recreated := Partition{Topic: [16]byte{5, 6, 7, 8}, Index: 1}
+	neighbor := Partition{Topic: here.Topic, Index: 2}
+	sent := func(p Partition) Message {
+		m := Message{UserHeaders: plainBlock}
+		m.Header.Id = NewID(5, 0, 9, true)
+		return WithWriterEpoch([]Message{m}, Writer{Journal: 3, Epoch: 7, Partition: p})[0]
+	}
+	isLate := func(m Message, in Partition) bool {
+		w := Writer{Journal: 3, Epoch: 8, Partition: in}
+		require.NotEqual(t, IsCopy(&m, w), WrittenBefore(&m, w))
+		return WrittenBefore(&m, w)
+	}
+	m := sent(here)
+	require.True(t, isLate(m, here))
+	require.False(t, isLate(m, neighbor))
+	require.False(t, isLate(m, recreated))
+	require.False(t, IsCopy(&m, Writer{Journal: 4, Partition: neighbor}), "another deployment has its own topic IDs")
+
+	sorted := m // as a client does that keeps user headers in a sorted map
+	sorted.UserHeaders = slices.Concat(m.UserHeaders[len(plainBlock):][:destinationSize], plainBlock, m.UserHeaders[len(m.UserHeaders)-epochSize:])
+	require.False(t, isLate(sorted, neighbor))
+
+	m.Header.Id = ID{5: 1}
+	require.False(t, isLate(m, here), "a copy with a new ID")
+
+	byName := sent(Partition{Topic: here.Topic, Index: 1, ByName: true})
+	require.True(t, isLate(byName, here))
+	require.True(t, isLate(byName, recreated), "an older server delivers it to a new topic of the same name")
+	require.False(t, isLate(byName, neighbor))
+}
+
+// An earlier version names no partition. Its late writes must stay hidden after an upgrade.
+func TestWriterEpochWithoutDestination(t *testing.T) {
+	t.Parallel()
+	const epochAndJournal = "\x07\x00\x00\x00\x00\x00\x00\x00" + "\x03\x00\x00\x00\x00\x00\x00\x00"
+	lookalike := appendOwnHeader(bytes.Clone(plainBlock), headerKey, string(blankWriter[:destinationSize]))
+	for _, block := range [][]byte{plainBlock, lookalike} {
+		m := Message{UserHeaders: appendOwnHeader(bytes.Clone(block), headerWriter, epochAndJournal)}
+		require.True(t, WrittenBefore(&m, Writer{Journal: 3, Epoch: 8, Partition: Partition{Index: 5}}))
+		require.Equal(t, block, WithoutWriterEpoch(&m))
+	}
+}
+
 // A record whose headers leave no room for the epoch goes into an envelope.
 func TestWriterEpochFitsTheHeaderLimit(t *testing.T) {
 	t.Parallel()
@@ -80,7 +127,7 @@ func FuzzWrittenBefore(f *testing.F) {
 	f.Fuzz(func(t *testing.T, block []byte) {
 		m := Message{UserHeaders: block}
 		if WrittenBefore(&m, Writer{Epoch: 2}) {
-			require.Contains(t, []int{writerSize, writerSize - 8}, len(block)-len(WithoutWriterEpoch(&m)))
+			require.Contains(t, []int{writerSize, writerSize - 8, epochSize, epochSize - 8}, len(block)-len(WithoutWriterEpoch(&m)))
 		}
 	})
 }

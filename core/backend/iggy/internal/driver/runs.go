@@ -48,7 +48,7 @@ const (
 	smallestRun      = 1 << 10
 	// recordGrowth estimates how many bytes longer a message is than its Kafka record. It allows for the message
 	// header, and for the user headers of a transactional record with a key and a writer epoch.
-	recordGrowth = maxMessageHeader + 128
+	recordGrowth = maxMessageHeader + 152
 	// maxExpectedRun limits the memory that is reserved in advance on the basis of a batch's record count.
 	maxExpectedRun = 4 << 20
 )
@@ -124,8 +124,8 @@ func (r *Run) Append(m *iggcon.IggyMessage) {
 // Stamp sets the writer of all messages. The run must come from EncodeBatch with
 // Limits.WriterEpoch.
 func (r *Run) Stamp(w message.Writer) {
-	for _, e := range r.Entries {
-		w.Stamp(r.Bytes[:e.End])
+	for i, e := range r.Entries {
+		w.Stamp(r.Bytes[:e.End], r.ID(i))
 	}
 }
 

@@ -89,25 +89,27 @@ func (l List) Truncate(end message.Position) List {
 	return l
 }
 
-// Filter recognizes the late writes in one partition. It applies the fences only to messages that name their journal.
+// Filter recognizes the late writes in one partition. It applies the fences only to the messages that a gateway of its
+// journal has sent to that partition.
 type Filter struct {
 	List
-	journal uint64
+	journal   uint64
+	partition message.Partition
 }
 
-// Filter returns the filter for a list of the term's journal. NoTerm has only empty lists.
-func (t *Term) Filter(l List) Filter {
+// Filter returns the filter for a partition's list in the term's journal. NoTerm has only empty lists.
+func (t *Term) Filter(l List, p message.Partition) Filter {
 	if !t.Fences() {
 		return Filter{}
 	}
-	return Filter{l, t.journal}
+	return Filter{l, t.journal, p}
 }
 
-// LatestWriter returns the journal and the epoch that new messages must carry. The epoch is that of the latest fence.
+// LatestWriter returns the writer that new messages must name. Its epoch is that of the latest fence.
 func (f Filter) LatestWriter() message.Writer { return f.writer(f.Latest()) }
 
 func (f Filter) writer(of Fence) message.Writer {
-	return message.Writer{Journal: f.journal, Epoch: uint64(of.Epoch)}
+	return message.Writer{Journal: f.journal, Epoch: uint64(of.Epoch), Partition: f.partition}
 }
 
 // IsLateWrite reports whether a polled message is a late write.
@@ -116,6 +118,9 @@ func (f Filter) IsLateWrite(m *message.Message) bool {
 	n := f.count(message.PositionOf(m))
 	return n > 0 && message.WrittenBefore(m, f.writer(f.List[n-1]))
 }
+
+// IsCopy reports whether a polled message is a native client's copy; see message.IsCopy.
+func (f Filter) IsCopy(m *message.Message) bool { return message.IsCopy(m, f.LatestWriter()) }
 
 // Drop removes late writes from polled messages, in place.
 func (f Filter) Drop(messages []message.Message) []message.Message {

@@ -13,12 +13,15 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/message"
 )
 
-var term = NewTerm("cluster", 1, true)
+var (
+	term      = NewTerm("cluster", 1, true)
+	partition = message.Partition{Topic: [16]byte{0x10, 0x20, 0x30, 0x40}, Index: 3}
+)
 
 func written(t require.TestingT, epoch Epoch, offset int64) message.Message {
-	m, err := message.Encode(&message.Record{Timestamp: 1, Value: []byte("v")}, message.RandomID())
+	m, err := message.Encode(&message.Record{Timestamp: 1, Value: []byte("v")}, message.NewID(1, 0, 0, true))
 	require.NoError(t, err)
-	m = message.WithWriterEpoch([]message.Message{m}, term.Filter(List{{Epoch: epoch}}).LatestWriter())[0]
+	m = message.WithWriterEpoch([]message.Message{m}, term.Filter(List{{Epoch: epoch}}, partition).LatestWriter())[0]
 	m.Header.Offset = uint64(offset)
 	return m
 }
@@ -40,9 +43,9 @@ func TestListAgreesWithAllFences(t *testing.T) {
 		m := written(t, Epoch(rapid.IntRange(0, 9).Draw(t, "epoch")), start+rapid.Int64Range(0, 12).Draw(t, "at"))
 		void := false
 		for _, f := range all {
-			void = void || f.Position <= message.PositionOf(&m) && message.WrittenBefore(&m, message.Writer{Journal: term.journal, Epoch: uint64(f.Epoch)})
+			void = void || f.Position <= message.PositionOf(&m) && message.WrittenBefore(&m, message.Writer{Journal: term.journal, Epoch: uint64(f.Epoch), Partition: partition})
 		}
-		require.Equal(t, void, term.Filter(list).IsLateWrite(&m))
+		require.Equal(t, void, term.Filter(list, partition).IsLateWrite(&m))
 	})
 }
 
@@ -52,8 +55,8 @@ func TestDrop(t *testing.T) {
 	polled := []message.Message{written(t, 1, 0), written(t, 1, 1), written(t, 2, 2), native, written(t, 1, 4)}
 	want := []message.Message{polled[0], polled[2], native}
 	list := List{{Epoch: 2, Position: 1}}
-	require.Len(t, NewTerm("another cluster", 1, true).Filter(list).Drop(polled), len(polled))
-	require.Equal(t, want, term.Filter(list).Drop(polled))
+	require.Len(t, NewTerm("another cluster", 1, true).Filter(list, partition).Drop(polled), len(polled))
+	require.Equal(t, want, term.Filter(list, partition).Drop(polled))
 }
 
 func TestIdleLogKeepsOneFence(t *testing.T) {
@@ -78,8 +81,10 @@ func TestStoredFormat(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, list, decoded)
 
+	// Earlier releases find kafka.w only as the last user header, so a rollback relies on this order.
 	m := written(t, 1<<32+2, 0)
 	require.Equal(t, "\x02\x07\x00\x00\x00kafka.v\x01\x01\x00\x00\x00\x01"+
+		"\x02\x07\x00\x00\x00kafka.d\x01\x04\x00\x00\x00\x8f\x6a\xaf\xf9"+
 		"\x02\x07\x00\x00\x00kafka.w\x01\x10\x00\x00\x00\x02\x00\x00\x00\x01\x00\x00\x00\x16\x4c\xf1\xca\x83\x91\x53\x2e", string(m.UserHeaders))
 }
 

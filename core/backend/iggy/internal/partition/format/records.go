@@ -58,13 +58,15 @@ func (*Records) Offsets(m *message.Message) (first, next int64, ok bool) {
 	return offsetOf(m), offsetOf(m) + 1, true
 }
 
-func (*Records) Producer(m *message.Message) (_ record.Batch, hasFirst, ok bool) {
+func (f *Records) Producer(m *message.Message) (_ record.Batch, hasFirst, ok bool) {
 	id, epoch, sequence, hasFirst, ok := message.ParseID(m.Header.Id)
-	return record.Batch{BaseOffset: offsetOf(m), ProducerID: id, ProducerEpoch: epoch, BaseSequence: sequence}, hasFirst, ok && message.FromGateway(m)
+	ok = ok && message.FromGateway(m) && !f.Hidden.FenceList().IsCopy(m)
+	return record.Batch{BaseOffset: offsetOf(m), ProducerID: id, ProducerEpoch: epoch, BaseSequence: sequence}, hasFirst, ok
 }
 
-func (*Records) Transactional(m *message.Message) (record.Batch, bool) {
-	return message.Transactional(m)
+func (f *Records) Transactional(m *message.Message) (record.Batch, bool) {
+	b, ok := message.Transactional(m)
+	return b, ok && !f.Hidden.FenceList().IsCopy(m)
 }
 
 func (*Records) Keys(_ context.Context, m *message.Message, visit func(Keyed) bool) (bool, error) {

@@ -126,7 +126,7 @@ func TestTimestampHeaderComesFirst(t *testing.T) {
 	require.NoError(t, err)
 	_, polled, err := V09.decodeMessages(nil, asPolled(request.Frame))
 	require.NoError(t, err)
-	require.EqualValues(t, append(Options(nil).with(timestampHeader, kindRaw, []byte("86400000")), messages[0].UserHeaders...), polled[0].UserHeaders)
+	require.EqualValues(t, append(Options(nil).with(timestampHeader, byte(iggcon.Int64), le.AppendUint64(nil, 86400000)), messages[0].UserHeaders...), polled[0].UserHeaders)
 }
 
 func TestDecodePolledOverwritesEarlierMessages(t *testing.T) {

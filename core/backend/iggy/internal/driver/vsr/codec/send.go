@@ -4,7 +4,6 @@ import (
 	"crypto/rand"
 	"math"
 	"slices"
-	"strconv"
 
 	iggcon "github.com/apache/iggy/foreign/go/contracts"
 	ierror "github.com/apache/iggy/foreign/go/errors"
@@ -161,7 +160,7 @@ func withTimestampHeaders(run *driver.Run, origin uint64) *driver.Run {
 }
 
 // timestampHeader overrides the origin time in the gateway's message layout. Its value
-// is a Kafka timestamp in decimal, with -1 for none.
+// is a Kafka timestamp as an int64, with -1 for none.
 const timestampHeader = "kafka.ts"
 
 // appendTimestampHeader preserves the timestamp of a message outside its batch's window.
@@ -176,8 +175,8 @@ func appendTimestampHeader(w writer, origin uint64, headers []byte) writer {
 	if origin != 0 {
 		ms = int64(origin / 1000)
 	}
-	var digits [20]byte
-	return writer(Options(w).with(timestampHeader, kindRaw, strconv.AppendInt(digits[:0], ms, 10)))
+	var value [8]byte
+	return writer(Options(w).with(timestampHeader, byte(iggcon.Int64), le.AppendUint64(value[:0], uint64(ms)))) // #nosec G115 -- an i64
 }
 
 // DecodeSent returns the offset of the first message of a send. ok is false if the
