@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -26,9 +27,9 @@ func TestMain(m *testing.M) { iggytest.Main(m) }
 type fake struct {
 	id        uuid.UUID
 	committed map[string]map[backend.Partition]backend.CommittedOffset
-	bounds    int                         // calls
-	looks     int                         // calls of OffsetGroups
-	hang      func(context.Context) error // before the bounds are returned
+	bounds    atomic.Int64                                   // calls
+	looks     int                                            // calls of OffsetGroups
+	hang      func(context.Context, backend.Partition) error // before the bounds are returned
 }
 
 func newFake() *fake {
@@ -61,9 +62,9 @@ func (f *fake) FetchOffsets(_ context.Context, group string, _ []backend.Partiti
 }
 
 func (f *fake) Bounds(ctx context.Context, p backend.Partition) (backend.Bounds, error) {
-	f.bounds++
+	f.bounds.Add(1)
 	if f.hang != nil {
-		if err := f.hang(ctx); err != nil {
+		if err := f.hang(ctx, p); err != nil {
 			return backend.Bounds{}, err
 		}
 	}
@@ -126,7 +127,7 @@ func TestLag(t *testing.T) {
 	require.Equal(t, []string{"1000"}, scrape(t, s, "log_dir_bytes"))
 	require.Empty(t, scrape(t, s, "log_dir_usable_bytes"), "it is not known")
 	require.Equal(t, 1, f.looks, "scrapes share one look")
-	require.Equal(t, 3, f.bounds, "each partition is asked once")
+	require.EqualValues(t, 3, f.bounds.Load(), "each partition is asked once")
 }
 
 // Groups are reported whole, up to the limit. The rest are counted.
@@ -210,8 +211,8 @@ func storeThatHangs(t *testing.T) {
 	f := newFake()
 	f.commit("a", 1)
 	f.commit("b", 1, 1)
-	f.hang = func(ctx context.Context) error {
-		if f.bounds < 2 {
+	f.hang = func(ctx context.Context, p backend.Partition) error {
+		if p.Index == 0 {
 			return nil
 		}
 		<-ctx.Done()
@@ -220,10 +221,37 @@ func storeThatHangs(t *testing.T) {
 	s := opened(f, DefaultConfig())
 	began := time.Now()
 	require.Equal(t, []string{"a/0/orders 99"}, scrape(t, s, "consumer_lag_records"))
-	require.Equal(t, storeTimeout, time.Since(began))
+	require.Equal(t, storeTimeout*3/4, time.Since(began))
 	require.Equal(t, []string{"1"}, scrape(t, s, "consumer_lag_omitted_groups"))
 	require.Equal(t, []string{"1"}, scrape(t, s, "store_look_errors_total"))
 	require.Equal(t, []string{"1000"}, scrape(t, s, "log_dir_bytes"))
+}
+
+func TestFailingPartitionOmitsOnlyItsGroups(t *testing.T) {
+	failures := map[string]func(context.Context) error{
+		"unavailable": func(context.Context) error { return backend.ErrUnavailable },
+		"damaged":     func(context.Context) error { return backend.ErrStorage },
+		"hanging":     func(ctx context.Context) error { <-ctx.Done(); return ctx.Err() },
+	}
+	for name, fail := range failures {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				f := newFake()
+				f.commit("a", 1)
+				f.commit("b", 1, 1)
+				f.commit("c", 2)
+				f.hang = func(ctx context.Context, p backend.Partition) error {
+					if p.Index == 1 {
+						return fail(ctx)
+					}
+					return nil
+				}
+				s := opened(f, DefaultConfig())
+				require.Equal(t, []string{"a/0/orders 99", "c/0/orders 98"}, scrape(t, s, "consumer_lag_records"))
+				require.Equal(t, []string{"1"}, scrape(t, s, "consumer_lag_omitted_groups"))
+			})
+		})
+	}
 }
 
 // Before the start and after the stop of the store nothing is asked of it.

@@ -2,8 +2,11 @@ package iggy
 
 import (
 	"context"
+	"errors"
+	"fmt"
 
 	"github.com/iggykafka/gateway/core/backend"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
 )
 
 var _ backend.LossRecovery = (*Store)(nil)
@@ -13,7 +16,7 @@ func (s *Store) PendingLoss(ctx context.Context, id backend.Partition) (backend.
 	if err := s.leading(ctx); err != nil {
 		return backend.Loss{}, err
 	}
-	return s.logs.PendingLoss(ctx, id)
+	return withoutRefusal(s.logs.PendingLoss(ctx, id))
 }
 
 // AcceptLoss implements backend.LossRecovery.
@@ -21,5 +24,14 @@ func (s *Store) AcceptLoss(ctx context.Context, id backend.Partition, principal 
 	if err := s.leading(ctx); err != nil {
 		return backend.Loss{}, err
 	}
-	return s.logs.AcceptLoss(ctx, id, principal)
+	return withoutRefusal(s.logs.AcceptLoss(ctx, id, principal))
+}
+
+// withoutRefusal turns the error of a partition that Iggy refuses into a storage failure, whose reason the operator
+// sees. As a passing error it would become NOT_CONTROLLER, and the client would retry until its timeout.
+func withoutRefusal(loss backend.Loss, err error) (backend.Loss, error) {
+	if errors.Is(err, driver.ErrRefused) {
+		return loss, fmt.Errorf("%w: %w", backend.ErrStorage, driver.ErrRefused)
+	}
+	return loss, err
 }

@@ -24,7 +24,8 @@ const (
 	StorageFailed      Kind = "storage_failed" // it has failed a write, or cannot be reached
 	LostRecords        Kind = "lost_records"
 	UnreadableRecords  Kind = "unreadable_records"
-	NoLeader           Kind = "no_leader" // a partition has none, or the gateways have no controller
+	RefusedByStorage   Kind = "refused_by_storage" // the storage works, but accepts no request for it
+	NoLeader           Kind = "no_leader"          // a partition has none, or the gateways have no controller
 	GatewayDown        Kind = "gateway_down"
 	FailingWrites      Kind = "failing_writes" // for a reason that the backend does not report
 	FailingReads       Kind = "failing_reads"
@@ -42,7 +43,7 @@ const (
 
 // Kinds are those that a gateway can have itself.
 var Kinds = []Kind{
-	DiskFull, StorageFailed, LostRecords, UnreadableRecords, NoLeader, GatewayDown, FailingWrites, FailingReads,
+	DiskFull, StorageFailed, LostRecords, UnreadableRecords, RefusedByStorage, NoLeader, GatewayDown, FailingWrites, FailingReads,
 	FailingRequests, RefusedConnections, VolumeSaturated, SizeLimitUnmet, DiskNotFreed,
 }
 

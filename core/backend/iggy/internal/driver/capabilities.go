@@ -63,6 +63,8 @@ type Capabilities struct {
 	InheritedPermissions bool
 	// LowestStreamID is true if a new stream gets the lowest free ID. Otherwise it may get any free ID.
 	LowestStreamID bool
+	// StartNeedsRepair is true if a restart can stop the server for good, unless an operator follows RepairAdvice.
+	StartNeedsRepair bool
 
 	Cluster      Cluster
 	Barrier      Barrier
@@ -72,6 +74,7 @@ type Capabilities struct {
 	Incarnations Incarnations
 	Arrivals     Arrivals
 	Peers        Peers
+	Refusals     Refusals
 	Segments     Segments
 	Sessions     Sessions
 	Staging      Staging
@@ -137,6 +140,13 @@ type Incarnations interface {
 	Incarnation(t Topic, partition uint32) uint64
 	// SetIncarnation makes the driver expect the given incarnation.
 	SetIncarnation(t Topic, partition uint32, incarnation uint64)
+}
+
+// Refusals is for a server that can refuse one partition for good, with the error that also means "try again". The
+// requests of such a partition fail at once with ErrRefused, until the driver's probe of it succeeds.
+type Refusals interface {
+	// Refused reports whether a partition is in that state. It sends no request.
+	Refused(t Topic, partition uint32) bool
 }
 
 // Sessions is for a server whose sessions outlive their connections.

@@ -41,6 +41,14 @@ func (r Reason) Error() string { return string(r) }
 // ClientMessage returns the text for a response.
 func (r Reason) ClientMessage() string { return string(r) }
 
+// ErrRefused comes with backend.ErrUnavailable; see Refusals.
+const ErrRefused Reason = "Iggy keeps refusing the partition; run cluster health"
+
+// RefusalRemedy says what to do about ErrRefused. The gateway cannot tell a damaged partition from one that is slow to
+// load, and a repair would harm the second.
+const RefusalRemedy = `repair it only if Iggy's own log says "refusing the recovered segment chain", as docs/troubleshooting/recovery.md#refused-partition shows; ` +
+	"otherwise wait for Iggy to load it, or start the nodes that store it"
+
 // BadReply wraps a decoder's error in ErrBadReply. It returns nil for nil.
 func BadReply(err error) error {
 	if err == nil {

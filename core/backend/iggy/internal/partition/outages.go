@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/cleaner"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/logstart"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/loss"
 	"github.com/iggykafka/gateway/internal/health/problem"
@@ -14,6 +15,10 @@ import (
 var unsaved = problem.Cause{
 	Kind: problem.StorageFailed, Message: "takes no records, because the Iggy server failed to write to its disk",
 	Remedy: "free disk space and restart the Iggy server",
+}
+
+var refusedByIggy = problem.Cause{
+	Kind: problem.RefusedByStorage, Message: "is not served, because Iggy keeps refusing its requests", Remedy: driver.RefusalRemedy,
 }
 
 var missingStart = problem.Cause{
@@ -45,6 +50,9 @@ func (l *Logs) Outages() (outages []problem.Outage) {
 		}
 		if cause, ok := undeleted[cleaner.Problem(status.Problem)]; ok {
 			outages = append(outages, problem.Outage{Cause: cause, Partition: p.ID})
+		}
+		if refusals := l.env.caps.Refusals; refusals != nil && refusals.Refused(p.IggyTopic, p.Index) {
+			outages = append(outages, problem.Outage{Cause: refusedByIggy, Partition: p.ID})
 		}
 		if l.env.Guard.Rejects(p.ID) {
 			outages = append(outages, problem.Outage{Cause: unsaved, Partition: p.ID})

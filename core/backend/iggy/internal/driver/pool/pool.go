@@ -52,6 +52,8 @@ type Options struct {
 	// PipelinedPings is true if the server gives a ping an empty response before it begins the
 	// connection's next request. While responses are slow, requests then do not wait for pings.
 	PipelinedPings bool
+	// Advice is added to the warnings about an unreachable server, unless it is empty.
+	Advice string
 	// Diagnose optionally looks for a wrong setting behind a failure to connect at startup.
 	// It returns a better error, or the given one.
 	Diagnose func(context.Context, transport.Dialer, error) error
@@ -90,7 +92,7 @@ func New(cfg driver.Config, protocol Protocol, opts Options) (*Pool, error) {
 	}
 	p := &Pool{
 		cfg: cfg, protocol: protocol, opts: opts, dialer: dialer, loginPermit: make(chan struct{}, 1), running: tasks.New(),
-		state:    newState(sizes, opts.LastConnection, opts.Log.With(zap.String("address", cfg.Address))),
+		state:    newState(sizes, opts.LastConnection, opts.Log.With(zap.String("address", cfg.Address)), opts.Advice),
 		timeouts: newTimeouts(cfg),
 	}
 	p.logins.cheap, p.diagnoses.Interval = cfg.Token != "", diagnoseInterval

@@ -46,6 +46,8 @@
 // cannot report a failed read, and is empty then; empty.go tells that from an empty log. Waiting polls report the
 // messages of native clients (watch.go).
 //
+// A partition whose polls keep being refused fails its requests at once, so that it delays no other (v010_refusals.go).
+//
 // A single server shows every write that it has acknowledged. On a cluster, any node answers reads of the metadata from
 // what it has applied so far, and a primary may have been replaced without knowing. There, the driver trusts a read only
 // as follows:

@@ -37,6 +37,7 @@ type Driver struct {
 	emptyLogs      emptyLogs
 	checks         sessionBudget  // limits password checks
 	stalls         *stallReporter // logs the partitions that stop committing
+	refusals       *refusals      // the partitions that server 0.10 does not serve
 	// storeFailures limits the log lines about failed sends.
 	storeFailures rate.Sometimes
 	// surprises limits the log lines about responses that the driver cannot interpret.
@@ -56,6 +57,7 @@ func New(cfg driver.Config, opts driver.Options) (*Driver, error) {
 	d.stalls = newStallReporter(d.log, electionTimeouts*cfg.RequestTimeout)
 	d.logs.topics, d.routes.topics = map[driver.Topic]replicatedTopic{}, map[driver.Topic]*topicRoutes{}
 	d.lists.streams, d.emptyLogs.topics = map[string][]iggcon.Topic{}, map[driver.Topic]map[uint32]emptyLog{}
+	d.refusals = newRefusals(d)
 	d.dialect = codec.V09
 	if opts.Protocol == driver.Protocol010 {
 		d.dialect = codec.V010
@@ -97,6 +99,7 @@ func (d *Driver) Start(ctx context.Context) error {
 // Close implements driver.Driver.
 func (d *Driver) Close() {
 	d.nodes.Close()
+	d.refusals.tasks.Stop()
 	if d.registry != nil {
 		d.registry.Unregister(d.metrics)
 		d.registry.Unregister(d.nodes)

@@ -60,7 +60,13 @@ func (d server010) atPrimaryWith(ctx context.Context, p partition, request node.
 		if request.Command.Operation != frame.Read && d.nodes.Replicated() && !d.nodes.Up() {
 			return nil, nil, driver.Unavailable(errNoQuorum)
 		}
+		if err := d.refusals.check(p); err != nil {
+			return nil, nil, err
+		}
 		r, err := d.routeOf(ctx, topic, p)
+		if err != nil {
+			d.noteAttempt(p, err)
+		}
 		if err != nil && !errors.Is(err, refusedError{}) {
 			return nil, nil, err
 		}
@@ -68,6 +74,7 @@ func (d server010) atPrimaryWith(ctx context.Context, p partition, request node.
 			var payload []byte
 			request.Command.Context = r.Context
 			payload, err = d.attempt(ctx, r.primary, p, request)
+			d.noteAttempt(p, err)
 			if !blamesRoute(err) {
 				return payload, r, err
 			}

@@ -25,6 +25,7 @@ func (d server010) capabilities(caps *driver.Capabilities) {
 	caps.TopicReplicas, caps.LateWrites, caps.LimitedPolls = true, true, true
 	caps.Barrier, caps.Incarnations, caps.Arrivals, caps.Segments = d, d, d, d
 	caps.ExternalGroups, caps.Sessions, caps.Encryption = d, d, d
+	caps.Refusals, caps.StartNeedsRepair = d.refusals, true
 }
 
 // DeleteSegments implements driver.Segments. Its request cannot name an incarnation, so it first checks that the

@@ -73,6 +73,9 @@ func (w *nodeWatch) wait(ctx context.Context) time.Duration {
 		if known.route == nil || known.route.primary != w.node || len(targets) == codec.MaxWaitTargets {
 			continue
 		}
+		if w.d.refusals.Refused(w.topic, id) { // it would end every waiting poll at once
+			continue
+		}
 		if known.failed {
 			if _, err := w.d.routeOf(ctx, topic, partition{w.topic, id}); err != nil {
 				return waitTime
