@@ -94,6 +94,7 @@ func InspectDeployment(ctx context.Context, cfg Config, users bool, shared *Shar
 		advice = append(advice, Advice{Fatal: true, Serious: true, Text: err.Error()})
 	}
 	i.CheckServer(ctx)
+	i.CheckRepair()
 	i.CheckCluster()
 	i.CheckAddress(ctx)
 	if users {
@@ -159,7 +160,7 @@ func connectOnceWith(ctx context.Context, cfg Config, opts Options) (driver.Driv
 		}
 		return struct{}{}, err
 	}); err != nil {
-		return nil, fmt.Errorf("iggy.address: no connection to the Iggy server at %s: %w", cfg.Address, err)
+		return nil, fmt.Errorf("iggy.address: no connection to the Iggy server at %s: %w; %s", cfg.Address, err, driver.ExitAdvice)
 	}
 	server, err := dial(ctx, cfg, opts.withDefaults())
 	if err != nil {
