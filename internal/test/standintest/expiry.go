@@ -33,6 +33,7 @@ func (p *partition) firstHasExpired(now, expiry uint64) bool {
 
 // deleteSegment deletes the first segment, which is sealed.
 func (p *partition) deleteSegment() {
+	p.deleted = deletedSegment{p.segments[0], p.messages[:p.segments[0].entries]}
 	for _, m := range p.messages[:p.segments[0].entries] {
 		p.drop(m)
 	}

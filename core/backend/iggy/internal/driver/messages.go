@@ -69,3 +69,13 @@ func (p Polled) Release() {
 		p.Buffer.Release()
 	}
 }
+
+// Consecutive returns the messages of a response up to the first gap between their offsets.
+func Consecutive(messages []iggcon.IggyMessage) []iggcon.IggyMessage {
+	for i := 1; i < len(messages); i++ {
+		if messages[i].Header.Offset != messages[i-1].Header.Offset+1 {
+			return messages[:i]
+		}
+	}
+	return messages
+}

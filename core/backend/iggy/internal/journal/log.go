@@ -51,6 +51,8 @@ type topicLog struct {
 	layout   driver.Layout
 	// sparse is true if the server can leave gaps between offsets, as Iggy does from 0.9 on.
 	sparse bool
+	// denseIfSynced is true if it leaves none in a synced topic (v010_index.go).
+	denseIfSynced bool
 	// unordered is true if no poll can show that an unanswered send will never be stored (stale.go).
 	unordered bool
 	// stale is true if polls can lag, as on a cluster. They are then checked against next and minEnd (stale.go).
@@ -90,7 +92,7 @@ type topicLog struct {
 func newTopicLog(server driver.Storage, stream string, number uint64, log *zap.Logger) *topicLog {
 	caps := server.Capabilities()
 	return &topicLog{
-		server: server, layout: caps.Layout, sparse: caps.SparseOffsets, unordered: caps.Unordered(), stale: caps.StaleReads,
+		server: server, layout: caps.Layout, sparse: caps.SparseOffsets, denseIfSynced: caps.DenseIfSynced, unordered: caps.Unordered(), stale: caps.StaleReads,
 		at: driver.Topic{Stream: stream, Name: topicName(number)}, log: log, state: newState(), limit: firstPoll,
 	}
 }
@@ -249,6 +251,9 @@ func (l *topicLog) poll(ctx context.Context, offset uint64, count uint64) (drive
 	if err == nil {
 		l.follower.responded()
 		err = l.checkFresh(offset, p)
+	}
+	if err == nil {
+		p, err = l.rejectGap(ctx, offset, p)
 	}
 	if err == nil && len(p.Messages) > 0 && p.Messages[0].Header.Offset == offset {
 		l.found = offset

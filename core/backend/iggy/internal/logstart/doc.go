@@ -42,7 +42,8 @@
 //  5. A cluster gets no request while an earlier one may still arrive, whichever gateway has sent that.
 //  6. The audit accounts for a missing record only if its deletion may have been allowed, or its loss is stored.
 //  7. If retention only may have deleted records, their absence is not stored as the new log start offset. They may
-//     be lost instead, and must be served again when their files or their node return.
+//     be lost instead, and must be served again when their node returns. A single server 0.10 is the exception: its
+//     repair brings deleted segments back, so there the start moves back only while a loss is reported.
 //
 // Asking for the current pin on every node would be simpler than invariant 4, but no disk space would then be
 // freed while any node is down.

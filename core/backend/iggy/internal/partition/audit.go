@@ -168,18 +168,23 @@ func (a *auditor) keepExpiredStart(ctx context.Context) error {
 	if !a.env.caps.StaleReads {
 		return nil
 	}
-	s, t, clock := a.bounds.Snapshot(), a.who.Topic(), a.env.cfg.Clock
+	s, t := a.bounds.Snapshot(), a.who.Topic()
 	// Do nothing if the start or its append time is unknown, or if the journal has that start already.
 	if t == nil || !s.BoundsKnown() || !s.OffsetsKnown() || s.First.Appended == 0 || s.Head.Offset <= a.hidden.TrimmedStart.Load() {
 		return nil
 	}
-	limit := catalog.RetentionMs(t.Retention)
-	// Do nothing if records never expire, if the clock cannot be relied on, or if the first record is too young.
-	if limit < 0 || !clock.Confirm(ctx) || a.env.Now().UnixMilli()-clock.LocalMs(s.First.Appended) <= limit {
+	if !a.hasExpired(ctx, t, s.First.Appended) {
 		return nil
 	}
 	// Store the visible start, which is lower than the head if there is a base.
 	return a.keepStart(ctx, a.bounds.VisibleAt(s).Start, s.TruncationCount)
+}
+
+// hasExpired reports whether a message with an append time is older than the topic's retention.ms. It returns false if
+// the clock cannot be relied on.
+func (a *auditor) hasExpired(ctx context.Context, t *catalog.Topic, appended uint64) bool {
+	limit, clock := catalog.RetentionMs(t.Retention), a.env.cfg.Clock
+	return limit >= 0 && clock.Confirm(ctx) && a.env.Now().UnixMilli()-clock.LocalMs(appended) > limit
 }
 
 // save stores the audit without waiting for the next checkpoint.

@@ -143,7 +143,7 @@ func (p *Partition) findHole(ctx context.Context) (found loss.Finding, _ error) 
 	err := p.checkHoles(ctx, true)
 	// To is 0 until checkHoles has found a hole's Kafka offsets. Without those, the hole cannot be presented.
 	if h, ok := p.hidden.Holes.First(func(h bounds.Hole) bool { return !h.Accepted && h.To > 0 }); ok {
-		found = loss.OfHole(h)
+		found = p.loss.FindingOf(h)
 	}
 	return found, err
 }
@@ -188,11 +188,18 @@ func (p *Partition) checkHoles(ctx context.Context, thorough bool) error {
 		}
 		p.hidden.Holes.Put(h)
 		if h != known {
-			p.Log.Warn("consumers wait before records that Iggy cannot read; repair its disk, or give the records up with `kafka-gateway topics accept-loss`",
-				zap.String("offsets", h.Offsets()))
+			p.warnOfHole(h)
 		}
 	}
 	return nil
+}
+
+func (p *Partition) warnOfHole(h bounds.Hole) {
+	remedy := "repair its disk, or give the records up with `kafka-gateway topics accept-loss`"
+	if p.log.Misindexed(h) {
+		remedy = loss.RebuildIndex
+	}
+	p.Log.Warn("consumers wait before records that Iggy cannot read; "+remedy, zap.String("offsets", h.Offsets()))
 }
 
 // measureHole returns a pending hole as it is now. If its first message has become readable, the hole is forgotten and

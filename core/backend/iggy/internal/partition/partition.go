@@ -75,11 +75,11 @@ func newPartition(env *shared, id backend.Partition, stats *topicStats) *Partiti
 	p.deferred.unchecked.Store(1) // an earlier leader may have deferred markers
 	p.log = &stored.Log{
 		Partition: who, Server: env.Server, Barrier: remedy.barrier, StaleReads: caps.StaleReads, LimitedPolls: caps.LimitedPolls,
-		Clock: env.cfg.Clock, Bounds: b, Hidden: b.Hidden, Sizes: b.Sizes, Loss: p.loss,
+		DenseIfSynced: caps.DenseIfSynced, FailedReads: env.FailedReads, Clock: env.cfg.Clock, Bounds: b, Hidden: b.Hidden, Sizes: b.Sizes, Loss: p.loss,
 	}
 	damage := &stored.Damage{
 		Partition: who, Hidden: b.Hidden, IggyLog: p.log, Salvager: remedy.salvager, SparseOffsets: caps.SparseOffsets,
-		FailedReads: env.FailedReads, Skipped: &env.skipped,
+		Skipped: &env.skipped,
 	}
 	p.scanner = &stored.Scanner{Partition: who, Hidden: b.Hidden, Sizes: b.Sizes, IggyLog: p.log, Damage: damage, MaxReplyBytes: env.cfg.MaxReplyBytes}
 	filterMemory := env.formats.FilterMemory(who.ID)
@@ -100,6 +100,7 @@ func newPartition(env *shared, id backend.Partition, stats *topicStats) *Partiti
 		who: who, env: env, bounds: b, hidden: b.Hidden, sizes: b.Sizes, audits: b.Audits, saved: b.Checkpoint, loss: p.loss,
 		sparse: caps.SparseOffsets && !p.format.IsBatchFormat(), keepStart: p.keepStart, busy: part.NewMutex(),
 	}
+	p.log.Deletions = returnedSegments{p.auditor, p.log}
 	p.loss.IggyLog, p.loss.Format, p.loss.Bases, p.loss.WarnOfDeletedSegments = p.log, p.format, p.bases, p.auditor.reportOverrun
 	p.loss.Init()
 	suspension := &recovery.Suspension{Partition: who, Bounds: b, FailedWrites: remedy.failedWrites, DiskGuard: env.Guard, Tasks: env.Tasks}

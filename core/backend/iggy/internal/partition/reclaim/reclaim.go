@@ -227,7 +227,7 @@ func (s *Segments) limited() bool {
 
 // probe polls the start and the end of the log in Iggy. It fails if either cannot be relied on for a deletion.
 func (s *Segments) probe(ctx context.Context) (bounds.Extent, error) {
-	_, err := s.IggyLog.PollStartAndEnd(ctx)
+	_, firstStored, err := s.IggyLog.PollFirstStored(ctx)
 	if err == nil {
 		err = s.Offsets.Refresh(ctx)
 	}
@@ -239,7 +239,7 @@ func (s *Segments) probe(ctx context.Context) (bounds.Extent, error) {
 	case state.Frozen || state.Fencing || state.Refusal != nil:
 		err = errUnsettled
 	}
-	return bounds.Extent{Start: state.Start, End: state.End}, err
+	return bounds.Extent{Start: min(firstStored, state.Start), End: state.End}, err
 }
 
 // request calls send if the gateway still holds its lease, the partition is served, and valid returns true. A request

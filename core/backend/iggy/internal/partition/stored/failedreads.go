@@ -72,6 +72,8 @@ func ExpectFailure(ctx context.Context) context.Context {
 	return context.WithValue(ctx, expectedKey{}, true)
 }
 
+func failureExpected(ctx context.Context) bool { return ctx.Value(expectedKey{}) != nil }
+
 // Watch wraps d so that each driver.ErrFailedRead of a poll is recorded, unless its context is from ExpectFailure.
 func (r *FailedReads) Watch(d driver.Driver) driver.Driver { return watched{d, r} }
 
@@ -82,7 +84,7 @@ type watched struct {
 
 func (w watched) Poll(ctx context.Context, t driver.Topic, id uint32, from iggcon.PollingStrategy, count uint32) (driver.Polled, error) {
 	polled, err := w.Driver.Poll(ctx, t, id, from, count)
-	if errors.Is(err, driver.ErrFailedRead) && ctx.Value(expectedKey{}) == nil {
+	if errors.Is(err, driver.ErrFailedRead) && !failureExpected(ctx) {
 		w.recorder.Record(t, id)
 	}
 	return polled, err

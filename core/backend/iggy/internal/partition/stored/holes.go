@@ -45,13 +45,18 @@ func Failed(err error) bool { return driver.Unreadable(err) || errors.Is(err, dr
 // send sends a poll. The start of the log is polled even if it lies in an accepted hole, to notice when it moves. Such
 // a poll is expected to fail, so a failure within an accepted hole is not counted or logged.
 func (l *Log) send(ctx context.Context, from iggcon.PollingStrategy, count uint32) (driver.Polled, error) {
-	if from.Kind == iggcon.POLLING_FIRST || from.Kind == iggcon.POLLING_OFFSET {
-		at := message.Position(min(from.Value, bounds.PastEnd))
-		if h, _ := l.Hidden.Holes.At(max(at, l.knownStart())); h.Accepted {
-			ctx = ExpectFailure(ctx)
-		}
+	if from.Kind != iggcon.POLLING_FIRST && from.Kind != iggcon.POLLING_OFFSET {
+		return l.Server.Poll(ctx, l.Partition.IggyTopic, l.Partition.Index, from, count)
 	}
-	return l.Server.Poll(ctx, l.Partition.IggyTopic, l.Partition.Index, from, count)
+	at := message.Position(min(from.Value, bounds.PastEnd))
+	if h, _ := l.Hidden.Holes.At(max(at, l.knownStart())); h.Accepted {
+		ctx = ExpectFailure(ctx)
+	}
+	polled, err := l.Server.Poll(ctx, l.Partition.IggyTopic, l.Partition.Index, from, count)
+	if err != nil {
+		return polled, err
+	}
+	return l.rejectGaps(ctx, at, polled)
 }
 
 // knownStart returns the last start that this gateway or the journal knows.

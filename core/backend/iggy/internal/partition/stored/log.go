@@ -68,18 +68,23 @@ type Loss interface {
 // Invariant: every response, except to Peek, updates the bounds before the caller gets it. If a response shows a
 // shorter log than is known to exist, or other messages, Loss examines it, and its end is not recorded.
 type Log struct {
-	Partition    *part.Identity
-	Server       driver.Storage
-	Barrier      driver.Barrier
-	StaleReads   bool
-	LimitedPolls bool
-	Clock        *clock.Clock
-	Bounds       Bounds
-	Hidden       *bounds.Hidden
-	Sizes        *bounds.Sizes
-	Loss         Loss
+	Partition     *part.Identity
+	Server        driver.Storage
+	Barrier       driver.Barrier
+	StaleReads    bool
+	LimitedPolls  bool
+	DenseIfSynced bool
+	Clock         *clock.Clock
+	Bounds        Bounds
+	Hidden        *bounds.Hidden
+	Sizes         *bounds.Sizes
+	Loss          Loss
+	Deletions     Deletions
+	// FailedReads counts the cases in which the server omits messages without an error.
+	FailedReads *FailedReads
 
-	denied atomic.Bool // a rejected poll has been logged, and no poll has succeeded since
+	denied    atomic.Bool                      // a rejected poll has been logged, and no poll has succeeded since
+	skippedAt atomic.Pointer[message.Position] // where the server has last skipped stored messages; see v010_index.go
 }
 
 // PollAt polls count messages from a position on.
@@ -279,7 +284,28 @@ func (l *Log) RefreshEnd(ctx context.Context) (message.Position, error) {
 // PollStartAndEnd asks the server for both bounds of the log in Iggy, including records that
 // DeleteRecords hides. For a log that has lost records it returns backend.ErrStorage.
 func (l *Log) PollStartAndEnd(ctx context.Context) (bounds.Extent, error) {
-	floor, began := l.Bounds.BeginPoll().Floor, time.Now()
+	b, _, err := l.PollFirstStored(ctx)
+	return b, err
+}
+
+// PollFirstStored is like PollStartAndEnd, and also returns where Iggy's segments begin. That precedes the start of
+// the log while a deleted segment is back.
+func (l *Log) PollFirstStored(ctx context.Context) (_ bounds.Extent, firstStored message.Position, _ error) {
+	began := time.Now()
+	firstStored, first, err := l.pollStart(ctx)
+	if err != nil {
+		return bounds.Extent{}, 0, err
+	}
+	start, first, err := l.skipReturned(ctx, firstStored, first)
+	if err != nil {
+		return bounds.Extent{}, 0, err
+	}
+	return l.Bounds.ObserveStart(start, first, began), firstStored, nil
+}
+
+// pollStart returns the first position that Iggy stores, and what its message shows.
+func (l *Log) pollStart(ctx context.Context) (message.Position, logstart.FirstMessage, error) {
+	floor := l.Bounds.BeginPoll().Floor
 	polled, err := l.Poll(ctx, iggcon.FirstPollingStrategy(), 1)
 	if Failed(err) {
 		findStart := l.startBeforeHole
@@ -287,23 +313,20 @@ func (l *Log) PollStartAndEnd(ctx context.Context) (bounds.Extent, error) {
 			findStart = l.findUnreadableStart
 		}
 		start, err := findStart(ctx)
-		if err != nil {
-			return bounds.Extent{}, err
-		}
-		return l.Bounds.ObserveStart(start, logstart.FirstMessage{}, began), nil
+		return start, logstart.FirstMessage{}, err
 	}
 	if err != nil {
-		return bounds.Extent{}, err
+		return 0, logstart.FirstMessage{}, err
 	}
 	if len(polled.Messages) == 0 {
 		// A log without messages starts at its end. Use the end in this response, because the log may have grown
 		// since.
 		end, _ := endOf(polled, floor)
-		return l.Bounds.ObserveStart(end, logstart.FirstMessage{}, began), nil
+		return end, logstart.FirstMessage{}, nil
 	}
 	first := &polled.Messages[0]
 	l.Sizes.SampleFirst(first)
-	return l.Bounds.ObserveStart(message.PositionOf(first), l.summarize(first), began), nil
+	return message.PositionOf(first), l.summarize(first), nil
 }
 
 // summarize returns what the bounds remember of the log's first message. Of a message that may be a late write, that

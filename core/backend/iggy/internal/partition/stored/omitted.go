@@ -16,7 +16,7 @@ import (
 // This file handles a response that lacks the requested position, without an error. A server with
 // driver.Capabilities.SparseOffsets has never assigned that position, and skipUnassigned searches backwards for the
 // beginning of the gap. Any other server omits a damaged message, and endOfOmission searches forwards for the end of the
-// damage. damage.go has the overview.
+// damage. A log that cannot have gaps is the exception (v010_index.go). damage.go has the overview.
 
 // errOmitted is the cause that is logged when an omitted position is skipped.
 var errOmitted = errors.New("the server omits it from its responses")
@@ -37,6 +37,9 @@ func (d *Damage) explainOmission(ctx context.Context, at, until message.Position
 	}
 	if at < b.Start {
 		return nil, false, fmt.Errorf("%w: Iggy has deleted the records", backend.ErrOffsetOutOfRange)
+	}
+	if d.IggyLog.dense() {
+		return nil, false, d.failedRead()
 	}
 	if d.SparseOffsets {
 		skipped, err = d.skipUnassigned(ctx, at, b, later)
