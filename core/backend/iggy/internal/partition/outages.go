@@ -66,6 +66,9 @@ func causeOf(found loss.Finding) problem.Cause {
 		Kind: problem.UnreadableRecords, Message: "consumers wait before records that cannot be read",
 		Remedy: "restore Iggy's files, or give the records up with topics accept-loss",
 	}
+	if found.Misindexed {
+		c.Message, c.Remedy = "consumers wait before records that Iggy skips because of a damaged index", loss.RebuildIndex
+	}
 	switch {
 	case found.Refused && found.Cause == loss.Hole:
 		c.Message += ", and it takes no new ones"
