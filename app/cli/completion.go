@@ -81,7 +81,7 @@ func (o *options) addCompletion(c *cobra.Command) {
 // topics come from the catalog, because the topic may not exist yet, and the others from the cluster.
 func (o *options) completeConfig(c *cobra.Command, args []string, prefix string) []string {
 	if c.Parent().Name() == "topics" {
-		names := []string{topicconfig.Format, topicconfig.Rewrite}
+		names := []string{topicconfig.BestEffort, topicconfig.Format, topicconfig.Rewrite}
 		catalog, _ := topicconfig.NewCatalog(nil) // only defaults can be invalid
 		for _, d := range catalog.Definitions() {
 			names = append(names, d.Name)

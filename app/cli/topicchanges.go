@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/iggykafka/gateway/core/topicconfig"
 	"github.com/iggykafka/gateway/internal/util/parse"
 )
 
@@ -68,6 +69,9 @@ func topicsCreate(o *options) *cobra.Command {
 	return c
 }
 
+const rewriteWarning = topicconfig.Rewrite + " cannot be turned off again, and native Iggy consumers of the topic " +
+	"will lack the keys that have not been written lately; Kafka clients keep them"
+
 func topicsAlter(o *options) *cobra.Command {
 	var (
 		partitions int32
@@ -84,6 +88,9 @@ func topicsAlter(o *options) *cobra.Command {
 		}
 		if len(values)+len(unset) == 0 && !c.Flags().Changed("partitions") {
 			return nil, UsageError{errors.New("topics alter needs --set, --unset or --partitions")}
+		}
+		if value := values[topicconfig.Rewrite]; value != nil && topicconfig.Rewrites(map[string]string{topicconfig.Rewrite: *value}) {
+			printWarning(c.ErrOrStderr(), rewriteWarning)
 		}
 		var changes []kadm.AlterConfig
 		for _, name := range slices.Sorted(maps.Keys(values)) {

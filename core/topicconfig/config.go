@@ -14,7 +14,7 @@
 // A config without an override takes the first default that exists: a dynamic one that a client has set as a broker
 // config ([Defaults]), one from the gateway's configuration ([NewCatalog]), or Kafka's.
 //
-// The gateway adds three configs of its own: [Format], [Rewrite] and [MirrorSource].
+// The gateway adds four configs of its own: [Format], [Rewrite], [BestEffort] and [MirrorSource].
 package topicconfig
 
 import "github.com/iggykafka/gateway/core/record"

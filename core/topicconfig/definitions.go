@@ -133,7 +133,7 @@ var internalSegmentBytes = define("internal.segment.bytes", int32s, "", nil, "")
 	shown("Segment size without a minimum, for Kafka's own tests.")
 
 // unlisted holds the configs that are shown only for topics that have them.
-var unlisted = []*Definition{&iggyFormat, &iggyRewrite, &internalSegmentBytes, &mirrorSource}
+var unlisted = []*Definition{&iggyBestEffort, &iggyFormat, &iggyRewrite, &internalSegmentBytes, &mirrorSource}
 
 func addUnlisted(byName map[string]*Definition) {
 	for _, d := range unlisted {

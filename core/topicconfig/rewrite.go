@@ -1,9 +1,6 @@
 package topicconfig
 
-import (
-	"maps"
-	"strings"
-)
+import "maps"
 
 // Rewrite is the config that makes compaction on Iggy free disk space and erase records. Kafka does
 // not have it, and it has no effect on other backends.
@@ -13,9 +10,7 @@ var iggyRewrite = define(Rewrite, boolean, "false", nil, "").
 	effective("Whether compaction on Iggy copies the live records elsewhere and deletes the old segments; cannot be turned off again.")
 
 // Rewrites reports whether overrides turn [Rewrite] on.
-func Rewrites(overrides map[string]string) bool {
-	return strings.EqualFold(trim(overrides[Rewrite]), "true")
-}
+func Rewrites(overrides map[string]string) bool { return isTrue(overrides[Rewrite]) }
 
 // WithRewrite returns a copy of overrides that turns [Rewrite] on.
 func WithRewrite(overrides map[string]string) map[string]string {
@@ -39,4 +34,4 @@ func KeepRewrite(before, after map[string]string) (map[string]string, error) {
 }
 
 // IggyOnly reports whether a config says how Iggy stores a topic. Tools must not copy it to another cluster.
-func IggyOnly(name string) bool { return name == Format || name == Rewrite }
+func IggyOnly(name string) bool { return name == Format || name == Rewrite || name == BestEffort }

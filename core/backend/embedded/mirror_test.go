@@ -38,6 +38,41 @@ func (b *box) copyUpTo(p backend.Partition, end int64) {
 	}
 }
 
+// A gateway on Iggy serves the messages of native clients, which have no key, in a compacted topic too.
+func TestCompactedMirrorKeepsRecordsWithoutKeys(t *testing.T) {
+	t.Parallel()
+	b, at, p := newCompactBox(t, withoutSync(), mirror.SourceConfig, "s")
+	copyNext := func(batch recordtest.Batch) {
+		batch.BaseOffset = b.end(p)
+		in := backend.Import{Partition: p, Source: "s", ExpectedEnd: batch.BaseOffset, Batches: []record.Batch{batch.Batch(t)}}
+		require.NoError(t, b.store.Import(t.Context(), []backend.Import{in})[0].Err)
+	}
+	alter := func(overrides map[string]string) {
+		require.NoError(t, b.store.AlterTopic(t.Context(), p.Topic, func(map[string]string) (map[string]string, error) { return overrides, nil }))
+	}
+	kept := func() (offsets []string) {
+		b.store.Compact()
+		for _, text := range left(t, b.store, p) {
+			offsets = append(offsets, strings.Fields(text)[0])
+		}
+		return offsets
+	}
+	copyNext(recordtest.Values("native").At(at.ms()))
+	copyNext(pairs(at.ms(), "a=1", "a=2"))
+	roll(at)
+	copyNext(recordtest.Values("native").At(at.ms()))
+	require.Equal(t, []string{"0", "2", "3"}, kept())
+
+	alter(map[string]string{"cleanup.policy": "compact"}) // the promotion
+	alter(map[string]string{"cleanup.policy": "compact", "min.cleanable.dirty.ratio": "0", "segment.ms": "1000"})
+	b.close()
+	b.open()
+	put(b, p, pairs(at.ms(), "a=3"))
+	roll(at)
+	put(b, p, pairs(at.ms(), "b=1"))
+	require.Equal(t, []string{"0", "3", "4", "5"}, kept())
+}
+
 // A power failure may shorten a mirror, and the copy continues from its end. A promoted topic
 // cannot be copied again, so it must lose nothing.
 func TestMirrorAfterPowerFailures(t *testing.T) {

@@ -32,7 +32,22 @@ func TestNativeTopicIsUnsavedUnlessTheOperatorConsents(t *testing.T) {
 	require.Contains(t, b.topicNames(), "native")
 	p, _ := b.lookUp("native")
 	b.reopen()
-	require.Contains(t, b.cached(p).Info.Unsaved, "best-effort")
+	require.Contains(t, b.cached(p).Info.Unsaved, "`kafka-gateway topics alter native --set iggy.best.effort=true`")
+
+	require.NoError(t, b.store.server.CreateTopic(t.Context(), driver.Topic{Stream: "kafka", Name: "other"}, buffered))
+	require.Contains(t, b.topicNames(), "other")
+	other, _ := b.lookUp("other")
+	b.set(p, topicconfig.BestEffort, "true")
+	for range 2 {
+		require.Empty(t, b.cached(p).Info.Unsaved)
+		require.NotEmpty(t, b.cached(other).Info.Unsaved, "the consent covers one topic")
+		require.False(t, b.cached(p).Managed, "Iggy still applies the topic's retention")
+		require.Equal(t, driver.KeepAll, b.cached(p).Retention)
+		b.reopen()
+	}
+	b.set(p, topicconfig.BestEffort, "false")
+	require.NotEmpty(t, b.cached(p).Info.Unsaved)
+
 	b.cfg.Durability = durabilityBestEffort
 	b.reopen()
 	require.Empty(t, b.cached(p).Info.Unsaved)

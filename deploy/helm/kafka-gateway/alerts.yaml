@@ -141,7 +141,7 @@ groups:
         expr: increase(kafka_gateway_iggy_evicted_keys_total[1h]) > 0
         labels: {severity: warning}
         annotations:
-          summary: "retention.bytes removes live keys of {{ $labels.topic }}. Set iggy.rewrite on it, or raise the limit."
+          summary: "retention.bytes removes live keys of {{ $labels.topic }}. Raise the limit, or set iggy.rewrite if no native client needs its old keys."
           runbook: docs/troubleshooting/alerts.md#kafkagatewaykeysevicted
       - alert: KafkaGatewayReplicaLagging
         expr: max without (topic) (kafka_gateway_migrate_lag_seconds) > 60 or kafka_gateway_migrate_commit_lag_seconds > 60

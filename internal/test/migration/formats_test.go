@@ -1,6 +1,7 @@
 package migration
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -35,7 +36,13 @@ func TestConversionBetweenIggyFormats(t *testing.T) {
 			plan := p.plan()
 			require.Equal(t, c.want, plan.Topics[0].Format)
 			require.Contains(t, text(plan.Findings), map[string]string{"batch": "a native client reads whole Kafka batches", "record": "uncompressed"}[c.want])
-			require.Empty(t, p.run().Findings)
+			var printed []migrate.Finding
+			summary, err := with(p, target.Client, func(m *migrate.Migration) (*migrate.Summary, error) {
+				return m.Run(t.Context(), migrate.RunOptions{Found: func(f migrate.Finding) { printed = append(printed, f) }})
+			})
+			require.NoError(t, err)
+			require.Empty(t, summary.Findings)
+			require.Equal(t, c.offsets == migrate.Same, strings.Contains(text(printed), "Kafka consumers never get what it writes"))
 			require.Equal(t, []string{"orders"}, p.mustFinish().Finished)
 			require.Equal(t, c.want, topicconfig.FormatOf(target.Configs(t, "orders")))
 			migratetest.RequireCopy(t, p.source, target, "orders", "billing")

@@ -71,11 +71,12 @@ func anchors(page string) []string {
 // Every Go block of these pages is an excerpt of code that is compiled and tested.
 func TestGoBlocksComeFromTestedCode(t *testing.T) {
 	for page, folders := range map[string][]string{
-		"README.md":              {"examples"},
-		"docs/plugins.md":        {"examples", "admin", "plugin", "example_backend_test.go", "internal/test/admin", "internal/test/faults", "internal/test/plugins", "coordinator/coordinatortest"},
-		"core/handler/README.md": {"examples", "internal/test/plugins"},
-		"docs/tasks/failures.md": {"internal/test/faults"},
-		"docs/tasks/test.md":     {"app/gatewaytest"},
+		"README.md":                    {"examples"},
+		"docs/plugins.md":              {"examples", "admin", "plugin", "example_backend_test.go", "internal/test/admin", "internal/test/faults", "internal/test/plugins", "coordinator/coordinatortest"},
+		"core/handler/README.md":       {"examples", "internal/test/plugins"},
+		"docs/tasks/failures.md":       {"internal/test/faults"},
+		"docs/tasks/native-clients.md": {"examples/nativeclients"},
+		"docs/tasks/test.md":           {"app/gatewaytest"},
 	} {
 		var source strings.Builder
 		for _, file := range goFiles(t) {

@@ -56,7 +56,7 @@ const (
 	// until its [DeleteHorizon].
 	Tombstone
 	// Keyless is for a record without a key. Kafka removes it. A backend that shares
-	// its log with writers that have no keys keeps it.
+	// its log with writers that have no keys keeps it, and so does a mirror.
 	Keyless
 )
 

@@ -14,6 +14,10 @@ import (
 	"github.com/iggykafka/gateway/internal/replication/engine/state"
 )
 
+// BatchFormatNote says what native clients lose if a copy on Iggy has the batch format, as every mirror does.
+const BatchFormatNote = "Iggy stores them with iggy.format=batch, which cannot be changed: a native client reads whole Kafka batches in place of records, " +
+	"and Kafka consumers never get what it writes; only migrate with --offsets translated can use iggy.format=record"
+
 // preparer does the first step of each review, which makes the target's topics ready for the workers.
 //
 // Until a topic is finished, it has special configs on the target, the copy configs, which are derived from the
@@ -28,6 +32,9 @@ type preparer struct {
 	justCreated      map[string]bool            // this run has created it, and not yet added it to the state
 	failedThisReview map[string]bool
 
+	// notices are printed once, before the step that they are about. They are no part of a verdict, where they would stay.
+	notices assess.Findings
+
 	partitionOutage cluster.Outage // how long a new partition has been missing on a broker
 }
 
@@ -35,6 +42,7 @@ func newPreparer(env *environment, producerID int64) *preparer {
 	return &preparer{
 		env: env, producerID: producerID, jobs: jobSet{env: env, byStored: map[*state.Partition]*copier.Job{}},
 		configuredFrom: map[string]cluster.Configs{}, justCreated: map[string]bool{}, failedThisReview: map[string]bool{},
+		notices: assess.Findings{OnNew: env.OnFinding},
 	}
 }
 
@@ -137,6 +145,9 @@ func (p *preparer) createTopic(ctx context.Context, topic *observe.Topic) (creat
 	configs, err := p.env.profile.ConfigsFor(ctx, topic, p.env.findings)
 	if err != nil {
 		return false, err
+	}
+	if p.env.profile.Iggy && topic.SameOffsets() {
+		p.notices.Add(assess.Warning, assess.TopicsSubject, "%s", BatchFormatNote)
 	}
 	created, err = p.env.provisioner.CreateTopic(ctx, topic.Name, len(topic.Partitions), configs.WhileCopying)
 	if err != nil {

@@ -36,6 +36,8 @@ type rewriter struct {
 	replacer *Replacer
 	memory   int64 // Compactor.Memory
 	keyLimit int   // Compactor.KeyLimit
+	// keepsKeyless is the topic's KeepsKeyless when the pass began.
+	keepsKeyless bool
 
 	now       int64           // ms since the epoch
 	producers map[int64]int64 // producer ID → base offset of its last batch
@@ -69,7 +71,7 @@ func (c *Compactor) compact(ctx context.Context, plan compactionPlan) error {
 	began, end := time.Now(), plan.segments[len(plan.segments)-1].Next
 	rw := &rewriter{
 		compactionPlan: plan, dir: c.Dir, files: c.Files, syncer: c.Syncer, replacer: c.Replacer, memory: c.Memory,
-		keyLimit: c.KeyLimit,
+		keyLimit: c.KeyLimit, keepsKeyless: p.Topic.KeepsKeyless(),
 		now:      c.Now().UnixMilli(),
 		throttle: compaction.NewThrottle(c.Rate),
 	}
@@ -298,7 +300,11 @@ func (rw *rewriter) judge(number int64, r compaction.Record) compaction.Verdict 
 	if rw.superseded.has(number) || r.Offset < rw.start {
 		return compaction.Remove
 	}
-	return rw.table.Judge(r)
+	verdict := rw.table.Judge(r)
+	if verdict == compaction.Keyless && rw.keepsKeyless {
+		return compaction.Keep
+	}
+	return verdict
 }
 
 // put appends a batch to the new segment, unless it is nil.

@@ -25,6 +25,9 @@ type Topic struct {
 	Name       string            `json:"name"`
 	Partitions int32             `json:"partitions"`
 	Overrides  map[string]string `json:"configs,omitempty"`
+	// KeepsKeyless is true for a former mirror that was compacted when it was promoted; see
+	// partition.Topic.KeepsKeyless. Earlier releases ignore it.
+	KeepsKeyless bool `json:"keeps_keyless,omitempty"`
 }
 
 // mirrorMarker prefixes the Topic of a mirror, a read-only copy of another cluster's topic.

@@ -127,6 +127,7 @@ func (a *Admin) checkRoomForPartitions(more int32) error {
 }
 
 func (a *Admin) storeTopic(t *partition.Topic, v schema.Topic) error {
+	v.KeepsKeyless = v.KeepsKeyless || t.PromotedCompacted.Load()
 	encoded, err := v.Encode()
 	if err != nil {
 		return fmt.Errorf("topic %s: %w", v.Name, err)

@@ -35,6 +35,7 @@ func (a *Admin) promote(t *partition.Topic, v schema.Topic) error {
 	if err := t.SyncAll(); err != nil {
 		return err
 	}
+	v.KeepsKeyless = t.Info().Config.Compact
 	epoch, err := a.Identity.epochAfter(a.Meta, t.Epoch(), a.Now)
 	if err == nil {
 		err = a.storeTopic(t, v)
@@ -43,6 +44,7 @@ func (a *Admin) promote(t *partition.Topic, v schema.Topic) error {
 		return err
 	}
 	t.BeginEpoch(epoch)
+	t.PromotedCompacted.Store(v.KeepsKeyless)
 	a.Topics.republish(t, v) // makes the new metadata visible to requests
 	return nil
 }

@@ -167,7 +167,9 @@ func (tt *Table) republish(t *partition.Topic, v schema.Topic) {
 }
 
 func (tt *Table) newTopic(id uuid.UUID, v schema.Topic) *partition.Topic {
-	return partition.NewTopic(tt.deps, tt.describe(id, v))
+	t := partition.NewTopic(tt.deps, tt.describe(id, v))
+	t.PromotedCompacted.Store(v.KeepsKeyless)
+	return t
 }
 
 // describe resolves a topic's configs.

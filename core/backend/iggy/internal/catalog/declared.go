@@ -17,7 +17,7 @@ import (
 // declaredIn returns the part of a client's overrides that sets topicconfig.Format or topicconfig.Rewrite.
 func declaredIn(overrides map[string]string) map[string]string {
 	declared := maps.Clone(overrides)
-	maps.DeleteFunc(declared, func(name, _ string) bool { return !topicconfig.IggyOnly(name) })
+	maps.DeleteFunc(declared, func(name, _ string) bool { return name != topicconfig.Format && name != topicconfig.Rewrite })
 	return declared
 }
 

@@ -27,11 +27,11 @@ func TestOnlyAMarkedTopicRefusesAcksAll(t *testing.T) {
 	f.Restart()
 	topic, err = f.buildTopic(buffered, id)
 	require.NoError(t, err)
-	require.Equal(t, unsavedReason, topic.Info.Unsaved)
+	require.Equal(t, unsavedReason("orders"), topic.Info.Unsaved)
 
 	description := encodeDescription(topic, false)
 	require.Contains(t, string(description), `"unsaved":true`, "version 1 of the stored format")
 	onMember, err := decodeDescription(id, description, f.deps.Configs)
 	require.NoError(t, err)
-	require.Equal(t, unsavedReason, onMember.Info.Unsaved)
+	require.Equal(t, unsavedReason("orders"), onMember.Info.Unsaved)
 }

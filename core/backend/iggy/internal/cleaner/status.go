@@ -88,7 +88,7 @@ func (c *Cleaner) logFailure(ctx context.Context, p Partition, err error) {
 	switch {
 	case ctx.Err() != nil, p.Settings().Deleted:
 	case errors.Is(err, errStateTooLarge):
-		c.opts.Log.Warn("compaction is paused for a partition; reads continue. Set iggy.rewrite, raise iggy.compaction.memory, or use more partitions", fields...)
+		c.opts.Log.Warn("compaction is paused for a partition; reads continue. Raise iggy.compaction.memory, use more partitions, or set iggy.rewrite if no native client needs the topic's old keys", fields...)
 	case errors.Is(err, ErrStale), errors.Is(err, backend.ErrUnknownTopic), errors.Is(err, backend.ErrUnavailable),
 		errors.Is(err, backend.ErrOffsetOutOfRange):
 	default:
