@@ -45,7 +45,7 @@ func newStored(s store, c Config) *stored {
 	m.total = m.declare("log_dir_bytes", "Total size of the volume that holds the logs, if known.")
 	m.usable = m.declare("log_dir_usable_bytes", "Free space on the volume that holds the logs, if known.")
 	m.omitted = m.declare("consumer_lag_omitted_groups",
-		"Groups whose lag is omitted because metrics.lag_series_max was reached, the scan timed out, a leader did not respond, or the name exceeds 256 bytes.")
+		"Groups whose lag is omitted because metrics.lag_series_max was reached, the scan timed out, a partition or its leader did not respond, or the name exceeds 256 bytes.")
 	m.took = m.declare("store_look_duration_seconds", "Duration of the last scan of topics and committed offsets for metrics.")
 	m.errors = m.declare("store_look_errors_total", "Scans of topics and committed offsets that failed or timed out.")
 	return m

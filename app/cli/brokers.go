@@ -14,7 +14,7 @@ import (
 // clusterCommands returns the "cluster" command, which only holds subcommands.
 func clusterCommands(o *options) *cobra.Command {
 	return family("cluster", "Describe and check the cluster; show or change broker configs",
-		clusterDescribe(o), clusterHealth(o), clusterConfigs(o), clusterAlter(o), clusterUnregister(o))
+		clusterDescribe(o), clusterHealth(o), clusterCanRestart(o), clusterConfigs(o), clusterAlter(o), clusterUnregister(o))
 }
 
 // clusterDetails is the output of "cluster describe".

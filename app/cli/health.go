@@ -26,9 +26,9 @@ var errUnhealthy = errors.New("the cluster has problems, or not all of it could 
 func clusterHealth(o *options) *cobra.Command {
 	c := &cobra.Command{
 		Use: "health", Short: "Find gateways that are down, and what cannot be served", Args: none,
-		Long: "Name the gateways that are down, the partitions that cannot take or serve records, the\n" +
-			"transactions that hang, and the problems of a replica. The exit code is 1 if there is any,\n" +
-			"or if something could not be checked. --timeout limits each check of the cluster.",
+		Long: "Name the gateways and Iggy nodes that are down, the partitions that cannot take or serve records or\n" +
+			"whose copies are behind, the transactions that hang, and the problems of a replica. The exit code is 1\n" +
+			"if there is any, or if something could not be checked. --timeout limits each check of the cluster.",
 		Example: "  kafka-gateway cluster health --timeout 10s",
 	}
 	watch := c.Flags().BoolP("watch", "w", false, "check until Ctrl-C, print each change, and exit with the last result")
@@ -46,13 +46,9 @@ func clusterHealth(o *options) *cobra.Command {
 // watchHealth checks the cluster once or, with watch, until ctx ends. Each check uses a new client. That client also
 // gets the addresses that the previous check has found, in case the gateway at the bootstrap address fails.
 func (o *options) watchHealth(ctx context.Context, out io.Writer, watch bool, interval time.Duration) error {
-	attempt, err := o.connection.newAttempt(ctx)
+	attempt, addresses, err := o.healthSeeds(ctx)
 	if err != nil {
 		return err
-	}
-	addresses, err := seedAddresses(o.addresses(attempt.properties), attempt.tls != nil)
-	if err != nil {
-		return UsageError{fmt.Errorf("--bootstrap: %w", err)}
 	}
 	var last clusterhealth.Report
 	for outcome := errInterrupted; ; {
@@ -73,6 +69,19 @@ func (o *options) watchHealth(ctx context.Context, out io.Writer, watch bool, in
 			return outcome
 		}
 	}
+}
+
+// healthSeeds returns how and where a check connects. It does not connect, because a cluster that is down is a result.
+func (o *options) healthSeeds(ctx context.Context) (*connectionAttempt, []string, error) {
+	attempt, err := o.connection.newAttempt(ctx)
+	if err != nil {
+		return nil, nil, err
+	}
+	addresses, err := seedAddresses(o.addresses(attempt.properties), attempt.tls != nil)
+	if err != nil {
+		return nil, nil, UsageError{fmt.Errorf("--bootstrap: %w", err)}
+	}
+	return attempt, addresses, nil
 }
 
 func (o *options) checkHealth(ctx context.Context, attempt *connectionAttempt, addresses []string) clusterhealth.Report {

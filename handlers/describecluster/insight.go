@@ -11,11 +11,13 @@ import (
 	"github.com/iggykafka/gateway/core/errcode"
 	"github.com/iggykafka/gateway/core/handler"
 	"github.com/iggykafka/gateway/internal/groups/lag"
+	"github.com/iggykafka/gateway/internal/health/restartcheck"
 	"github.com/iggykafka/gateway/internal/protocol"
 	"github.com/iggykafka/gateway/internal/topics/traffic"
 )
 
-// insight serves the requests for the ages of groups, and for the busiest clients. Their responses have nothing else.
+// insight serves the requests for the ages of groups, for the busiest clients, and for the check before a storage
+// node's restart. Their responses have nothing else.
 type insight struct {
 	ages    *lag.Reporter  // may be nil
 	traffic *traffic.Meter // may be nil
@@ -27,13 +29,16 @@ func (in insight) asksForAges(req *kmsg.DescribeClusterRequest) bool {
 }
 
 func (in insight) asked(req *kmsg.DescribeClusterRequest) bool {
-	return in.asksForAges(req) || in.traffic != nil && traffic.ClientsField.Asked(req)
+	return in.asksForAges(req) || in.traffic != nil && traffic.ClientsField.Asked(req) || restartcheck.Field.Asked(req)
 }
 
 func (in insight) add(ctx context.Context, call handler.Call, req *kmsg.DescribeClusterRequest, resp *kmsg.DescribeClusterResponse) error {
 	answer := in.addClients
-	if in.asksForAges(req) {
+	switch {
+	case in.asksForAges(req):
 		answer = in.addAges
+	case restartcheck.Field.Asked(req):
+		answer = in.addRestartVerdict
 	}
 	size, err := answer(ctx, call, req, resp)
 	refusal, isRefusal := errors.AsType[*kerr.Error](err)
@@ -87,4 +92,15 @@ func (in insight) addClients(ctx context.Context, call handler.Call, req *kmsg.D
 	}
 	report := in.traffic.Clients(ctx, query, describable(ctx, call, kmsg.ACLResourceTypeTopic))
 	return traffic.ClientsField.Answer(resp, report)
+}
+
+func (in insight) addRestartVerdict(ctx context.Context, call handler.Call, _ *kmsg.DescribeClusterRequest, resp *kmsg.DescribeClusterResponse) (size int, _ error) {
+	if !call.AllowedCluster(ctx, kmsg.ACLOperationDescribe) {
+		return 0, kerr.ClusterAuthorizationFailed
+	}
+	verdict := restartcheck.NoCluster
+	if checker, ok := backend.As[restartcheck.Checker](in.topics); ok {
+		verdict = checker.CheckRestart(ctx)
+	}
+	return restartcheck.Field.Answer(resp, verdict)
 }

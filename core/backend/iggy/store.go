@@ -31,6 +31,7 @@ type Store struct {
 	mirrors
 	conditionalAppender
 	reporter
+	nodeReporter
 
 	state     atomic.Int32 // stateNew, stateUp or stateClosed
 	closeOnce sync.Once
@@ -88,6 +89,7 @@ func New(cfg Config, configs Resolver, opts Options) *Store {
 		s.mode = newGateway(e)
 	}
 	s.mirrors, s.reporter, s.conditionalAppender = newMirrors(s), reporter{s}, s.appendAt
+	s.nodeReporter.store = s
 	return s
 }
 
@@ -146,6 +148,9 @@ func (s *Store) open(ctx context.Context) (err error) {
 		return err
 	}
 	if err := s.connect(ctx); err != nil {
+		return err
+	}
+	if err := s.monitorNodes(); err != nil {
 		return err
 	}
 	stopRelaying := s.opts.relay.Follow(func() ([]byte, bool) { return activeContact(&s.follower) })
@@ -275,9 +280,11 @@ func (s *Store) watchLease(ctx context.Context) {
 // Healthy returns nil while the store serves requests, and the Iggy server responds and saves
 // what it receives. It sends no request.
 func (s *Store) Healthy(context.Context) error {
-	switch err, unready := s.serving(), s.mode.ready(); {
+	switch err, unready, unserved := s.serving(), s.mode.ready(), s.journalFailure(); {
 	case s.guard.Failed():
 		return fmt.Errorf("the Iggy server at %s failed to write to its disk; free disk space and restart the Iggy server", s.cfg.Address)
+	case unserved != nil: // it is the cause of a lost lease, and of a start that waits
+		return unserved
 	case s.state.Load() == stateNew:
 		return s.notStarted()
 	case s.LeaseLost():

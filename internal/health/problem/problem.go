@@ -27,7 +27,9 @@ const (
 	RefusedByStorage   Kind = "refused_by_storage" // the storage works, but accepts no request for it
 	NoLeader           Kind = "no_leader"          // a partition has none, or the gateways have no controller
 	GatewayDown        Kind = "gateway_down"
-	FailingWrites      Kind = "failing_writes" // for a reason that the backend does not report
+	StorageNodeDown    Kind = "storage_node_down" // the other nodes of the storage cluster may still serve everything
+	ReplicasBehind     Kind = "replicas_behind"   // on nodes of the storage cluster that respond
+	FailingWrites      Kind = "failing_writes"    // for a reason that the backend does not report
 	FailingReads       Kind = "failing_reads"
 	FailingRequests    Kind = "failing_requests" // of groups, of transactions or of other APIs
 	RefusedConnections Kind = "refused_connections"
@@ -44,7 +46,7 @@ const (
 // Kinds are those that a gateway can have itself.
 var Kinds = []Kind{
 	DiskFull, StorageFailed, LostRecords, UnreadableRecords, RefusedByStorage, NoLeader, GatewayDown, FailingWrites, FailingReads,
-	FailingRequests, RefusedConnections, VolumeSaturated, SizeLimitUnmet, DiskNotFreed,
+	FailingRequests, RefusedConnections, VolumeSaturated, SizeLimitUnmet, DiskNotFreed, StorageNodeDown, ReplicasBehind,
 }
 
 // CannotJoin is the message of a GatewayDown whose process is known to run.
@@ -147,6 +149,13 @@ type Meter interface {
 type Limited interface {
 	// UnmetLimit returns why the backend cannot keep its limit, if it cannot. It does no I/O.
 	UnmetLimit() (_ Cause, unmet bool)
+}
+
+// Clustered is the capability of a backend to report on the nodes of its storage cluster.
+type Clustered interface {
+	// ClusterCauses returns at most one cause of each kind. Their subject is the gateway, so that they hide no failure of
+	// a partition. It does no I/O.
+	ClusterCauses() []Cause
 }
 
 // Prober is the capability of a backend to test its storage.

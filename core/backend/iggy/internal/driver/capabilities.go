@@ -75,6 +75,7 @@ type Capabilities struct {
 	Arrivals     Arrivals
 	Peers        Peers
 	Refusals     Refusals
+	Replicas     Replicas
 	Segments     Segments
 	Sessions     Sessions
 	Staging      Staging
@@ -147,6 +148,8 @@ type Incarnations interface {
 type Refusals interface {
 	// Refused reports whether a partition is in that state. It sends no request.
 	Refused(t Topic, partition uint32) bool
+	// PriorityRefused reports whether a partition of Options.PriorityStream is. Its requests are sent nevertheless.
+	PriorityRefused() bool
 }
 
 // Sessions is for a server whose sessions outlive their connections.

@@ -205,11 +205,12 @@ func (q *commitQueue) noteStored() {
 	q.warned = false
 }
 
-// stall returns the error with which a stalled queue rejects commits, or nil.
+// stall returns the error of a stalled queue from the start of a stall until a write is stored, and otherwise nil. The
+// queue accepts commits again whenever a write fails, although nothing has improved.
 func (q *commitQueue) stall() error {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	if !q.stalled {
+	if !q.warned {
 		return nil
 	}
 	return q.stallError()

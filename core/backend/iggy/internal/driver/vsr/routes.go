@@ -65,7 +65,7 @@ func (d server010) atPrimaryWith(ctx context.Context, p partition, request node.
 		}
 		r, err := d.routeOf(ctx, topic, p)
 		if err != nil {
-			d.noteAttempt(p, err)
+			d.refusals.observe(p, err)
 		}
 		if err != nil && !errors.Is(err, refusedError{}) {
 			return nil, nil, err
@@ -74,7 +74,7 @@ func (d server010) atPrimaryWith(ctx context.Context, p partition, request node.
 			var payload []byte
 			request.Command.Context = r.Context
 			payload, err = d.attempt(ctx, r.primary, p, request)
-			d.noteAttempt(p, err)
+			d.refusals.observe(p, err)
 			if !blamesRoute(err) {
 				return payload, r, err
 			}

@@ -26,6 +26,9 @@ func (d server010) capabilities(caps *driver.Capabilities) {
 	caps.Barrier, caps.Incarnations, caps.Arrivals, caps.Segments = d, d, d, d
 	caps.ExternalGroups, caps.Sessions, caps.Encryption = d, d, d
 	caps.Refusals, caps.StartNeedsRepair = d.refusals, true
+	if d.nodes.Replicated() {
+		caps.Replicas = d
+	}
 }
 
 // DeleteSegments implements driver.Segments. Its request cannot name an incarnation, so it first checks that the

@@ -15,6 +15,7 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/pool"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/vsr/codec"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver/vsr/node"
 	"github.com/iggykafka/gateway/internal/util/backoff"
 	"github.com/iggykafka/gateway/internal/util/tasks"
 )
@@ -28,6 +29,9 @@ import (
 // being refused, the partition counts as refused, and its requests fail at once. The first success ends both states.
 // Only the probes count, because an overloaded server refuses sends too. On a cluster, the same goes for a partition
 // whose primary is unreachable, and is not replaced.
+//
+// The journal is probed too, so that health checks can name it. But its requests never fail for that reason, because it
+// has timeouts of its own, on which the lease depends.
 
 const (
 	// suspectProbes is the number of probes after the first that a suspect gets before it counts as refused. They are few,
@@ -42,6 +46,10 @@ type refusals struct {
 	// probe polls a partition once. refuses reports whether a request's error counts against its partition.
 	probe   func(context.Context, partition) error
 	refuses func(error) bool
+	// limit returns how long the probes of a suspect have to be refused.
+	limit func() time.Duration
+	// exempt is the stream of the journal.
+	exempt  string
 	log     *zap.Logger
 	tasks   *tasks.Group
 	probing *semaphore.Weighted
@@ -50,12 +58,27 @@ type refusals struct {
 	suspects map[partition]*suspect
 }
 
-// suspect is a partition that is being probed. refusals.mu guards it.
-type suspect struct{ refused bool }
+// suspect is a partition that is being probed.
+type suspect struct {
+	refused bool // guarded by refusals.mu
+	// wanted holds a token if a request has failed since the last probe.
+	wanted chan struct{}
+}
+
+// awaitProbe waits until the next probe of a refused partition is due. While clients want the partition, probes are as
+// frequent as the attempts of a request. Otherwise they are rare, because the server logs each.
+func (s *suspect) awaitProbe(ctx context.Context, idle time.Duration) {
+	_ = backoff.Sleep(ctx, pool.Pacing.Max)
+	select {
+	case <-s.wanted:
+	case <-time.After(idle):
+	case <-ctx.Done():
+	}
+}
 
 func newRefusals(d *Driver) *refusals {
 	return &refusals{
-		probe: server010{d}.probe, refuses: d.refusesPartition, log: d.log,
+		probe: server010{d}.probe, refuses: d.refusesPartition, limit: d.refusalLimit, exempt: d.priorityStream, log: d.log,
 		tasks: tasks.New(), probing: semaphore.NewWeighted(probesAtOnce), suspects: map[partition]*suspect{},
 	}
 }
@@ -68,16 +91,35 @@ func (r *refusals) Refused(t driver.Topic, id uint32) bool {
 	return s != nil && s.refused
 }
 
+// PriorityRefused implements driver.Refusals.
+func (r *refusals) PriorityRefused() bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for p, s := range r.suspects {
+		if s.refused && p.topic.Stream == r.exempt {
+			return true
+		}
+	}
+	return false
+}
+
 // check returns the error for the requests of a refused partition, or nil.
 func (r *refusals) check(p partition) error {
-	if !r.Refused(p.topic, p.id) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	s := r.suspects[p]
+	if s == nil || !s.refused || p.topic.Stream == r.exempt {
 		return nil
+	}
+	select {
+	case s.wanted <- struct{}{}:
+	default:
 	}
 	return driver.Unavailable(fmt.Errorf("partition %d of topic %s in stream %s: %w", p.id, p.topic.Name, p.topic.Stream, driver.ErrRefused))
 }
 
-// observe records the result of an attempt. limit is how long the probes of a new suspect have to be refused.
-func (r *refusals) observe(p partition, result error, limit time.Duration) {
+// observe records the result of an attempt.
+func (r *refusals) observe(p partition, result error) {
 	refused := result != nil && r.refuses(result)
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -85,9 +127,9 @@ func (r *refusals) observe(p partition, result error, limit time.Duration) {
 	case result == nil && s != nil:
 		r.release(p, s)
 	case refused && s == nil:
-		s = new(suspect)
+		s = &suspect{wanted: make(chan struct{}, 1)}
 		r.suspects[p] = s
-		r.tasks.Go(func(ctx context.Context) { r.follow(ctx, p, s, limit) })
+		r.tasks.Go(func(ctx context.Context) { r.follow(ctx, p, s) })
 	}
 }
 
@@ -100,19 +142,19 @@ func (r *refusals) release(p partition, s *suspect) {
 }
 
 // follow probes a suspect until it is released.
-func (r *refusals) follow(ctx context.Context, p partition, s *suspect, limit time.Duration) {
-	began := time.Now()
+func (r *refusals) follow(ctx context.Context, p partition, s *suspect) {
+	began, limit := time.Now(), r.limit()
 	for r.probing.Acquire(ctx, 1) == nil {
 		overdue := time.Since(began) >= limit
 		result := r.probe(ctx, p)
 		r.probing.Release(1)
-		suspected, refused := r.judge(p, s, result, overdue)
-		pause := limit / suspectProbes
-		if refused { // only a probe can end that, so they are as frequent as the attempts of a request
-			pause = min(pause, pool.Pacing.Max)
-		}
-		if !suspected || backoff.Sleep(ctx, pause) != nil {
+		switch suspected, refused := r.judge(p, s, result, overdue); {
+		case !suspected:
 			return
+		case refused:
+			s.awaitProbe(ctx, limit)
+		default:
+			_ = backoff.Sleep(ctx, limit/suspectProbes) // Acquire notices the end of ctx
 		}
 	}
 }
@@ -128,7 +170,7 @@ func (r *refusals) judge(p partition, s *suspect, result error, overdue bool) (s
 		return false, false
 	case counts && overdue && !s.refused:
 		s.refused = true
-		r.log.Error("Iggy keeps refusing a partition, so its requests fail at once until Iggy serves it; "+driver.RefusalRemedy, append(p.fields(), zap.Error(result))...)
+		r.log.Error("Iggy keeps refusing the requests of a partition; "+driver.RefusalRemedy, append(p.fields(), zap.Error(result))...)
 	case counts:
 	case s.refused && isOutage(result): // a restart of the server need not have changed anything
 	default:
@@ -151,24 +193,18 @@ func (d *Driver) refusesPartition(err error) bool {
 	return errors.Is(err, refusedError{})
 }
 
-// noteAttempt passes the result of an attempt to d.refusals. The internal stream is exempt: its journal has timeouts of
-// its own, on which the lease depends.
-func (d server010) noteAttempt(p partition, result error) {
-	if p.topic.Stream == d.priorityStream {
-		return
-	}
-	limit := d.cfg.RequestTimeout
+// refusalLimit is longer on a cluster, where an election refuses requests too.
+func (d *Driver) refusalLimit() time.Duration {
 	if d.nodes.Replicated() {
-		limit *= electionTimeouts
+		return electionTimeouts * d.cfg.RequestTimeout
 	}
-	d.refusals.observe(p, result, limit)
+	return d.cfg.RequestTimeout
 }
 
 // probe polls past the end of a partition, once.
 func (d server010) probe(ctx context.Context, p partition) error {
-	from := iggcon.OffsetPollingStrategy(math.MaxUint64)
-	request := d.pollRequest(p, from, codec.Poll(p.topic.Stream, p.topic.Name, p.id, from, 1))
-	request.Memory = nil
+	poll := codec.Poll(p.topic.Stream, p.topic.Name, p.id, iggcon.OffsetPollingStrategy(math.MaxUint64), 1)
+	request := node.Request{Request: poll, Lane: pool.Poll, Name: pool.NamePoll}
 	topic := d.routes.of(p.topic)
 	r, err := d.routeOf(ctx, topic, p)
 	if err != nil {

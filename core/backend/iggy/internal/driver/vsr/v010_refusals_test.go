@@ -32,7 +32,8 @@ func withProbes(t *testing.T, test func(*testing.T, *probed, partition)) {
 		core, logs := observer.New(zap.InfoLevel)
 		cfg := driver.DefaultConfig()
 		cfg.Address, cfg.Username, cfg.Password = "127.0.0.1:1", "user", "password" // the driver is never started
-		d, err := New(cfg, driver.Options{Protocol: driver.Protocol010, Log: zap.New(core)})
+		cfg.RequestTimeout = refusalLimit
+		d, err := New(cfg, driver.Options{PriorityStream: "internal", Protocol: driver.Protocol010, Log: zap.New(core)})
 		require.NoError(t, err)
 		defer d.Close()
 		r := &probed{refusals: d.refusals, logs: logs}
@@ -50,7 +51,7 @@ func (r *probed) answerFor(d time.Duration, result error) {
 
 func (r *probed) suspect(p partition) {
 	r.result.Store(&errNotAccepted)
-	r.observe(p, errNotAccepted, refusalLimit)
+	r.observe(p, errNotAccepted)
 }
 
 func TestPartitionIsRefusedFromTheLimitUntilAProbeSucceeds(t *testing.T) {
@@ -68,6 +69,8 @@ func TestPartitionIsRefusedFromTheLimitUntilAProbeSucceeds(t *testing.T) {
 		require.Error(t, r.check(p), "an outage of the server proves nothing")
 		require.Equal(t, 1, r.logs.FilterMessageSnippet("keeps refusing").FilterField(zap.Uint32("partition", 1)).Len())
 
+		r.answerFor(0, nil)
+		_ = r.check(p) // a client wants the partition
 		r.answerFor(pool.Pacing.Max, nil)
 		require.NoError(t, r.check(p))
 		require.Empty(t, r.suspects)
@@ -77,7 +80,7 @@ func TestPartitionIsRefusedFromTheLimitUntilAProbeSucceeds(t *testing.T) {
 func TestRefusalsThatDoNotLastCountForNothing(t *testing.T) {
 	interruptions := map[string]func(*probed, partition){
 		"a probe succeeds":   func(r *probed, _ partition) { r.answerFor(refusalLimit/suspectProbes, nil) },
-		"a request succeeds": func(r *probed, p partition) { r.observe(p, nil, refusalLimit) },
+		"a request succeeds": func(r *probed, p partition) { r.observe(p, nil) },
 		"the server is down": func(r *probed, _ partition) {
 			r.answerFor(refusalLimit/suspectProbes, driver.Unavailable(driver.ErrTimeout))
 		},
@@ -101,7 +104,21 @@ func TestRecreatedPartitionIsNoLongerRefused(t *testing.T) {
 	withProbes(t, func(t *testing.T, r *probed, p partition) {
 		r.suspect(p)
 		r.answerFor(refusalLimit, errNotAccepted)
-		r.answerFor(pool.Pacing.Max, driver.Unavailable(&driver.Recreated{}))
+		r.answerFor(2*refusalLimit, driver.Unavailable(&driver.Recreated{}))
 		require.NoError(t, r.check(p))
+	})
+}
+
+func TestRefusedJournalIsReportedButStillAsked(t *testing.T) {
+	withProbes(t, func(t *testing.T, r *probed, other partition) {
+		r.suspect(other)
+		r.answerFor(refusalLimit, errNotAccepted)
+		require.False(t, r.PriorityRefused())
+
+		journal := partition{topic: driver.Topic{Stream: "internal", Name: "state-1"}}
+		r.suspect(journal)
+		r.answerFor(refusalLimit, errNotAccepted)
+		require.True(t, r.PriorityRefused())
+		require.NoError(t, r.check(journal))
 	})
 }

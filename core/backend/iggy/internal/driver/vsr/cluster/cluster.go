@@ -34,6 +34,8 @@ type Node struct {
 	dialect       codec.Dialect
 	// report is the node's latest response to the monitor.
 	report atomic.Pointer[report]
+	// respondingSince is when the monitor got the first of an unbroken series of responses, or nil.
+	respondingSince atomic.Pointer[time.Time]
 	// firstRefusal is the first refusal of the credentials that Start has seen from this node.
 	firstRefusal atomic.Pointer[node.Refusal]
 	warning      sync.Once
@@ -41,6 +43,18 @@ type Node struct {
 
 // Address returns the node's host and port.
 func (n *Node) Address() string { return n.address }
+
+// Name and Replica return the name and the number that the node has in a cluster.
+func (n *Node) Name() string   { return n.name }
+func (n *Node) Replica() uint8 { return n.replica }
+
+// RespondsFor returns for how long the node has answered every request of the monitor.
+func (n *Node) RespondsFor() time.Duration {
+	if since := n.respondingSince.Load(); since != nil {
+		return time.Since(*since)
+	}
+	return 0
+}
 
 // LastSeen returns when the node last responded to the monitor, or when the monitor started.
 func (n *Node) LastSeen() time.Time { return n.report.Load().at }

@@ -40,9 +40,13 @@ func (c *Cluster) monitor(ctx context.Context, n *Node) {
 				}
 			}
 			n.report.Store(r)
+			n.respondingSince.CompareAndSwap(nil, &r.at)
 			c.followElection()
-		} else if n.report.Load().leader == "" {
-			interval /= 5 // a start may be waiting for this node
+		} else {
+			n.respondingSince.Store(nil)
+			if n.report.Load().leader == "" {
+				interval /= 5 // a start may be waiting for this node
+			}
 		}
 		if backoff.Sleep(ctx, interval) != nil {
 			return

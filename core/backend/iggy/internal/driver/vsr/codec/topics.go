@@ -2,6 +2,7 @@ package codec
 
 import (
 	"math"
+	"slices"
 	"strings"
 
 	iggcon "github.com/apache/iggy/foreign/go/contracts"
@@ -77,9 +78,14 @@ type Topic struct {
 	Storage Storage
 	// Partitions is nil in a list of topics.
 	Partitions []iggcon.PartitionContract
-	// Incarnations has an element for each of Partitions, since server 0.10.
+	// Incarnations and ReplicaSets have an element for each of Partitions, since server 0.10.
 	Incarnations []uint64
+	ReplicaSets  []ReplicaSet
 }
+
+// ReplicaSet has the nodes that store a partition, and those of them that its primary has last reported in sync. Each is
+// a Member.Replica.
+type ReplicaSet struct{ Members, InSync []uint8 }
 
 // GetTopics lists the topics of a stream. A missing stream has none.
 func GetTopics(stream string) Request { return read(codeGetTopics, newWriter().id(stream)) }
@@ -110,12 +116,13 @@ func (d Dialect) DecodeTopic(body []byte) (Topic, error) {
 		t.Partitions[i] = r.partition()
 		if d == V010 {
 			t.Incarnations = append(t.Incarnations, r.context().Incarnation)
-			r.take(uint64(r.u8())) // the nodes that store it
-			r.take(uint64(r.u8())) // those that are in sync
+			t.ReplicaSets = append(t.ReplicaSets, ReplicaSet{Members: r.nodeList(), InSync: r.nodeList()})
 		}
 	}
 	return t, r.err
 }
+
+func (r *reader) nodeList() []uint8 { return slices.Clone(r.take(uint64(r.u8()))) }
 
 func (r *reader) partition() iggcon.PartitionContract {
 	return iggcon.PartitionContract{
