@@ -35,9 +35,9 @@ groups:
         annotations:
           summary: "A standby cannot reach the active gateway, and refuses the connections that it should relay."
           runbook: docs/troubleshooting/alerts.md#kafkagatewayrelayfailing
-      # KafkaGatewayDown covers a gateway that is down, whose partitions the others serve. A saturated volume and an unmet size limit have their own alerts too.
+      # KafkaGatewayDown covers a gateway that is down, whose partitions the others serve. A saturated volume, an unmet size limit and Iggy's nodes have their own alerts too.
       - alert: KafkaGatewayProblem
-        expr: kafka_gateway_problems{kind!~"gateway_down|volume_saturated|size_limit_unmet|disk_not_freed"} > 0
+        expr: kafka_gateway_problems{kind!~"gateway_down|volume_saturated|size_limit_unmet|disk_not_freed|storage_node_down|replicas_behind"} > 0
         for: 1m
         labels: {severity: critical}
         annotations:
@@ -50,6 +50,20 @@ groups:
         annotations:
           summary: "The gateway cannot reach Iggy. It reconnects by itself."
           runbook: docs/troubleshooting/alerts.md#kafkagatewayiggydown
+      - alert: KafkaGatewayIggyNodeDown
+        expr: kafka_gateway_iggy_cluster_node_up == 0
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "The gateway cannot reach Iggy's node {{ $labels.node }} at {{ $labels.address }}. Restart no other node."
+          runbook: docs/troubleshooting/alerts.md#kafkagatewayiggynodedown
+      - alert: KafkaGatewayIggyReplicasBehind
+        expr: kafka_gateway_problems{kind="replicas_behind"} > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "An Iggy node responds, but its replicas are behind. cluster health names it. Restart no other node."
+          runbook: docs/troubleshooting/alerts.md#kafkagatewayiggyreplicasbehind
       - alert: KafkaGatewayIggySlow
         expr: kafka_gateway_iggy_slow_write_seconds > 0
         for: 5m
