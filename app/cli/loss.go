@@ -107,6 +107,8 @@ func resolveLoss(ctx context.Context, admin adminClient, topic string, partition
 		return "", errors.New("the response omits the partition")
 	case errors.Is(r.Err, lossErr):
 		return cmp.Or(r.ErrMessage, "it is not known which records are lost"), nil
+	case errors.Is(r.Err, kerr.KafkaStorageError) && r.ErrMessage != "": // the gateway knows another reason
+		return "", withMessage(r.Err, r.ErrMessage)
 	case errors.Is(r.Err, kerr.ElectionNotNeeded), errors.Is(r.Err, kerr.KafkaStorageError):
 		// Either the partition has just recovered, or it fails for another reason than lost
 		// records.
