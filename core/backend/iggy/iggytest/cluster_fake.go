@@ -59,6 +59,10 @@ func (f *FakeNodes) Leader() (leader int) {
 	return leader
 }
 
+// SetElectionTime sets how long the nodes wait before they replace a leader or a primary. A real cluster of 0.10.0
+// takes 5 s with its defaults.
+func (f *FakeNodes) SetElectionTime(d time.Duration) { f.cluster.SetElectionTime(d) }
+
 // Elect makes a node the metadata leader and the primary of all partitions.
 func (f *FakeNodes) Elect(node int) { f.ElectSeparately(node, node) }
 

@@ -50,11 +50,12 @@ func (c *Controller) monitor(ctx context.Context) {
 // logs, because monitor removes all such members in one commit.
 func (c *Controller) tick(ctx context.Context, m protocol.Member, stalled bool) {
 	var action lease.MonitorAction
+	stored := lease.Member{Duration: m.Lease, Grace: m.Grace, Revoked: m.Revoked, Unreachable: m.Unreachable, Election: c.cfg.Election.Longest()}
 	s := c.sessions.update(m.Incarnation, func(s *session) {
 		if stalled {
 			s.Stalled(time.Now())
 		}
-		action = s.Tick(time.Now(), lease.Member{Duration: m.Lease, Grace: m.Grace, Revoked: m.Revoked, Unreachable: m.Unreachable})
+		action = s.Tick(time.Now(), stored)
 		if s.Ended() {
 			s.snapshot = nil
 		}

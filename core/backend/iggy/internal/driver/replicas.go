@@ -1,5 +1,9 @@
 package driver
 
+// ElectionTimeouts is the time, in request timeouts, within which a cluster is assumed to replace a lost primary. The
+// default is 20 s, and a default cluster needs up to 16 s.
+const ElectionTimeouts = 4
+
 // DistrustsRestarts reports whether a cluster ignores what a restarted node has stored of the topic. Iggy trusts that
 // only if both messages and consumer offsets are synced. Otherwise an election waits for the other nodes, so the topic
 // stops if one node restarts while another is down.

@@ -38,6 +38,9 @@ func (j *Journal) Current(ctx context.Context) error {
 		if j.endIfExpired() {
 			return j.Err()
 		}
+		if !j.holder.held.Lasts() { // it is waiting for an election
+			return j.confirmByWriting(ctx)
+		}
 	}
 	unconfirmed := j.holder.held.Await(ctx, j.done) // waits for a renewal only if the grace is over
 	return cmp.Or(j.Err(), unconfirmed)
@@ -64,9 +67,11 @@ func (j *Journal) Lapsed() error {
 }
 
 // endIfExpired ends the journal if its lease has run out while other gateways stand by, and reports whether that is
-// so. An owner that cannot reach the server cannot learn of its successor, so it has to assume one.
+// so. An owner that cannot reach the server cannot learn of its successor, so it has to assume one. One that still
+// reaches a quorum of a cluster will learn the truth from its next write, so it waits for that.
 func (j *Journal) endIfExpired() (expired bool) {
-	if !j.opts.Mode.standsBy() || j.holder.held.Lasts() {
+	held := j.holder.held
+	if !j.opts.Mode.standsBy() || held.Lasts() || held.OutlastsElection(j.opts.Election) {
 		return false
 	}
 	j.queue.lose(errExpired)

@@ -211,8 +211,9 @@
 // of the duration, or a third of its usual grace, also between the steps of a new generation.
 //
 // In the modes Standby and Controller, Open polls the log every 100 ms and keeps its content in memory. When such a
-// gateway's own lease expires, its journal is lost. In the other modes, an owner whose lease has expired confirms it
-// with a write. An Open that fails or is canceled after its claim releases the lease.
+// gateway's own lease expires, its journal is lost, unless a cluster of Iggy may be holding an election. In that case,
+// and in the other modes, an owner whose lease has expired confirms it with a write. An Open that fails or is canceled
+// after its claim releases the lease.
 //
 // The owner's terms are under the key grace, as JSON: owner, grace_ns (0 for none), some of its connections,
 // and slow_write_ns while writes are slow. They are sent with the claim, and with the next write after they change.

@@ -9,6 +9,9 @@ package journal
 //	Standby     follows the journal       after LeaseTime, or the grace   the journal is lost
 //	Controller  follows the journal       after LeaseTime, or the grace   the journal is lost
 //
+// During an election in a cluster of Iggy, the last two modes write too, and lose the journal only if that takes
+// longer than Options.Election.
+//
 // The times count from the owner's last record. The grace applies only if the owner seems dead (grace.go).
 //
 // The mode itself is not stored, and gateways in different modes can meet, as after a change of configuration. A

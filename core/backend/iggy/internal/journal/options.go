@@ -88,6 +88,8 @@ type Options struct {
 	// Predecessors are the IDs of earlier owners that are known to have closed the journal. Open does not wait for
 	// their leases.
 	Predecessors lease.Predecessors
+	// Election, if set, lets the owner keep the journal through an election that outlasts its lease.
+	Election lease.Election
 
 	// Mode Controller needs these options, and no other mode may set them.
 

@@ -227,16 +227,23 @@ func (a *acquirer) awaitPoll(ctx context.Context, checks <-chan ownerCheck) erro
 // poll reads the new records. In mode Controller, it passes the content to Options.Deployment if that content is
 // certainly current and complete. On a cluster, polls can lag, so that certainty takes a barrier. The barrier's
 // cost is accepted only while the owner is silent.
+//
+// If the barrier fails, so does the poll. A primary that is cut off from the other nodes still answers polls, but the
+// owner cannot write to it, so its silence proves nothing.
 func (a *acquirer) poll(ctx context.Context, l *topicLog) error {
 	began := time.Now()
-	current := a.opts.Mode == Controller
-	if current && l.stale {
-		ownerIsSilent := a.standby.Silence() > a.opts.Renew
-		current = ownerIsSilent && a.stream.sync(ctx, l) == nil
+	current := !l.stale
+	var unsynced error
+	if l.stale && a.standby.Silence() > a.opts.Renew {
+		unsynced = a.stream.sync(ctx, l)
+		current = unsynced == nil
 	}
 	err := l.follow(ctx)
+	if err == nil && unsynced != nil {
+		return driver.Unavailable(unsynced)
+	}
 	// The content may be incomplete if a later generation exists, or if offsets were skipped.
-	if current && err == nil && l.state.successor == 0 && l.skips == 0 {
+	if a.opts.Mode == Controller && current && err == nil && l.state.successor == 0 && l.skips == 0 {
 		a.opts.Deployment.Observe(l.state.content, began)
 	}
 	return err

@@ -29,9 +29,14 @@
 // next confirmation. So a successor has to wait only for the grace, while a holder that is briefly delayed keeps its
 // lease.
 //
-// There is one exception to the duration. The change to a new controller can take longer than a member's lease. So a
+// There are two exceptions to the duration. First, the change to a new controller can take longer than a member's lease. So a
 // member that the journal still lists waits for up to another duration before it gives up. It acts again only after a
 // grant, or once it holds the journal itself and is listed there. Either proves that it has not been removed.
+//
+// Second, an [Election] in a cluster of Iggy stops all writes to the journal, and so all grants. Nobody can take over
+// meanwhile either. So a gateway that still reaches a quorum of the nodes waits for the election to end. It does not
+// act until it has a new grant. For the holder of the journal that is a valid write, which proves that no claim has
+// come first.
 //
 // For an iggy.lease_time of L, the journal's lease lasts L and a member's 2L. The grace is L/8, and at least half a
 // second. With the default of 10 s, these are 10 s, 20 s and 1.25 s. A holder asks for a confirmation three times in
@@ -74,6 +79,10 @@
 // A refused connection is weak evidence of a crash, because it can come from a proxy that restarts. A standby acts on
 // it only if the holder has also stopped writing to the journal. The controller asks Iggy whether the member is still
 // connected there. If Iggy cannot tell, the refusals have to last for most of a grace.
+//
+// While the journal takes no writes, silence proves nothing and is not counted. But a gateway that runs still answers
+// calls. So if a machine with a gateway and an Iggy node is lost, the others suspect that gateway already during the
+// election. Once it has answered no call for [SuspectAfter], one grace of silence after the election is enough.
 //
 // # What time cannot cover
 //

@@ -82,6 +82,12 @@ func (l *Lease) GrantedWithin(d time.Duration) bool { return l.granted.within(d,
 // Lasts reports whether the lease has been granted and has not run out.
 func (l *Lease) Lasts() bool { return l.GrantedWithin(Usable(l.duration)) }
 
+// OutlastsElection reports whether a lease that has run out may still wait for the end of an election.
+func (l *Lease) OutlastsElection(election Election) bool {
+	longest := election.Longest()
+	return longest > 0 && l.GrantedWithin(Usable(l.duration)+longest)
+}
+
 // Confirmed reports whether the latest confirmation is within the grace.
 func (l *Lease) Confirmed() bool { return l.confirmedAt(time.Now()) }
 

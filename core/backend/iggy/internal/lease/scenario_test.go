@@ -115,7 +115,7 @@ func TestStandbyScenarios(t *testing.T) {
 
 // TestMonitorScenarios has these commands:
 //
-//	join [grace=] [revoked]                           a new monitor, and the member's record
+//	join [grace=] [revoked] [election=]               a new monitor, and the member's record
 //	tick for= [found=] [renewing] [lag=] [stalled]    ticks; probes end at once, and every action is stored
 //	dropped
 //	renew
@@ -127,6 +127,7 @@ func TestMonitorScenarios(t *testing.T) {
 			switch s.Cmd {
 			case "join":
 				monitor, stored = NewMonitor(s.now), Member{Duration: 2 * leaseTime, Grace: s.duration("grace", usualGrace), Revoked: s.HasArg("revoked")}
+				stored.Election = s.duration("election", 0)
 			case "dropped":
 				monitor.Dropped()
 			case "renew":

@@ -28,7 +28,8 @@ var (
 //
 //   - Not begun: the member has not joined yet.
 //   - Granted: the controller renews it. The member acts within a grace after each confirmation.
-//   - Lapsed: the last grant has run out. The member does not act, but may wait for a new controller; see renewable.
+//   - Lapsed: the last grant has run out. The member does not act, but may wait for a new controller, or for the end
+//     of an election in Iggy; see renewable.
 //   - Promoted: the member holds the journal, whose lease replaces the grants.
 //   - Ended: this is final.
 type lease struct {
@@ -44,6 +45,9 @@ type lease struct {
 	// journal no longer lists a member that it has listed, or shows it as revoked.
 	listed   atomic.Pointer[time.Time]
 	delisted atomic.Bool
+	// unreadable is when the member last found that it could not read the journal, as during an election.
+	unreadable atomic.Pointer[time.Time]
+	election   leases.Election // may be nil
 
 	// own is the journal after a promotion, and nil before.
 	own atomic.Pointer[metastore.Journal]
@@ -97,14 +101,33 @@ func (l *lease) observe(at time.Time, listed bool) {
 	}
 }
 
-// renewable reports whether a lapsed lease should be kept, in the hope that a new controller will renew it.
+// noteLag records for how long the member has been unable to read the journal.
+func (l *lease) noteLag(lag time.Duration) {
+	if lag > l.grace {
+		l.unreadable.Store(new(time.Now()))
+	}
+}
+
+// renewable reports whether a lapsed lease should be kept, in the hope that a controller will renew it.
+func (l *lease) renewable() bool {
+	return !l.delisted.Load() && (l.awaitsElection() || l.awaitsController())
+}
+
+// awaitsElection reports whether an election in Iggy explains the missing grants. That is so while the journal is
+// unreadable, and for half a duration afterwards, in which the controller recovers or is replaced.
+func (l *lease) awaitsElection() bool {
+	at := l.unreadable.Load()
+	return at != nil && time.Since(*at) < l.duration/2 && l.OutlastsElection(l.election)
+}
+
+// awaitsController reports whether a takeover explains the missing grants.
 //
 // A running controller soon revokes a member whose lease it does not renew. So if the journal still listed the member
 // more than two graces after the last grant, there was probably no controller, and a slow takeover is under way. The
 // member then waits for up to one more duration.
-func (l *lease) renewable() bool {
+func (l *lease) awaitsController() bool {
 	listedAt := l.listed.Load()
-	if listedAt == nil || l.delisted.Load() {
+	if listedAt == nil {
 		return false
 	}
 	controllerMissing := listedAt.Sub(l.Granted()) > 2*l.grace

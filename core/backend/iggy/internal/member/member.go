@@ -53,6 +53,8 @@ type Config struct {
 	LeaseTime time.Duration
 	// Incarnation is a new random ID, which is also the gateway's journal.Options.ID.
 	Incarnation uuid.UUID
+	// Election lets the member keep its lease through an election in Iggy. It may be nil.
+	Election leases.Election
 }
 
 // Deps is what a Member uses.
@@ -79,6 +81,7 @@ type Member struct {
 	writer    *writer
 	failures  failures   // logs why the member gets no lease
 	exclusion *exclusion // notices that it cannot join
+	watch     *controllerWatch
 	// connections is Deps.Connections.
 	connections func() []string
 }
@@ -95,6 +98,8 @@ func New(cfg Config, deps Deps) *Member {
 		self: self, peers: deps.Peers, timeout: cfg.LeaseTime, lease: m.lease, cache: m.cache,
 		locator: &locator{follower: deps.Follower, maxLag: cfg.LeaseTime},
 	}
+	m.lease.election = cfg.Election
+	m.watch = &controllerWatch{client: m.client}
 	m.writer, m.connections = newWriter(m.client), deps.Connections
 	m.failures = failures{log: deps.Log, interval: cfg.LeaseTime / 2}
 	m.exclusion = &exclusion{leaseTime: cfg.LeaseTime}
@@ -148,6 +153,7 @@ func (m *Member) Join(ctx context.Context, former leases.Predecessors) error {
 	m.tasks.Go(m.writer.run)
 	m.tasks.Go(m.follow)
 	m.tasks.Go(m.keepLease)
+	m.tasks.Go(m.watch.run)
 	m.tasks.Go((&accessWatch{lease: m.lease, cache: m.cache, follower: m.client.locator.follower}).run)
 	return nil
 }

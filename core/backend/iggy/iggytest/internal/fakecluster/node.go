@@ -19,6 +19,8 @@ type Node struct {
 	paused, cutOff bool
 	// leftAt is when the node was last connected to the others.
 	leftAt time.Time
+	// restartedAt is when the node last started. It is zero once all nodes have been connected since.
+	restartedAt time.Time
 	// laggingSince is zero unless Lag is in effect.
 	laggingSince time.Time
 	// partitionsSince is zero unless LagInPartitions is in effect, which holds back only the partitions' logs, and not
@@ -34,7 +36,9 @@ func (n *Node) Address() string { return n.port.String() }
 func (n *Node) connected() bool { return n.listener != nil && !n.paused && !n.cutOff }
 
 // replaceable reports whether the node has been gone for the election time.
-func (n *Node) replaceable() bool { return !n.connected() && time.Since(n.leftAt) >= electionTime }
+func (n *Node) replaceable() bool {
+	return !n.connected() && time.Since(n.leftAt) >= n.cluster.electionTime
+}
 
 // horizon is the time up to which the node has applied what other nodes committed.
 func (n *Node) horizon() time.Time {
@@ -65,6 +69,11 @@ func (n *Node) change(apply func()) {
 	if n.connected() {
 		n.applyDeletions(horizon)
 	}
+	if c.connected() == len(c.nodes) {
+		for _, other := range c.nodes {
+			other.restartedAt = time.Time{}
+		}
+	}
 	c.changed.Broadcast()
 }
 
@@ -77,7 +86,7 @@ func (n *Node) Start() (err error) {
 		}
 		var listener net.Listener
 		if listener, err = n.port.Listen(); err == nil {
-			n.listener = listener
+			n.listener, n.restartedAt = listener, time.Now()
 			n.cluster.running.Go(func() { n.accept(listener) })
 		}
 	})
