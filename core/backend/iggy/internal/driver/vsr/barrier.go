@@ -21,9 +21,7 @@ import (
 // must commit, after which the primary has applied all earlier ones. The only such write
 // that adds no message is storing a consumer offset.
 
-// electionTimeouts is the time, in request timeouts, within which a cluster is assumed to
-// replace a lost primary. The default is 20 s, and a default cluster needs up to 16 s.
-const electionTimeouts = 4
+const electionTimeouts = driver.ElectionTimeouts
 
 var (
 	errStale       = errors.New("no reachable node of the Iggy cluster has caught up with the partition")
