@@ -42,9 +42,13 @@ func newSession(t *testing.T, program string, flags ...string) session {
 
 // newIggySession starts a gateway on a fake Iggy server.
 func newIggySession(t *testing.T, program string) session {
-	server := iggytest.StandIn(t, iggytest.At(iggytest.V010))
-	return newSession(t, program, "--storage.backend=iggy", "--iggy.address="+server.Address(),
-		"--iggy.username="+iggytest.Username, "--iggy.password="+iggytest.Password, "--iggy.compaction.interval=1s")
+	return newSessionOn(t, program, iggytest.StandIn(t, iggytest.At(iggytest.V010)))
+}
+
+// newSessionOn starts a gateway on an Iggy server.
+func newSessionOn(t *testing.T, program string, server iggytest.Server, flags ...string) session {
+	return newSession(t, program, append(flags, "--storage.backend=iggy", "--iggy.address="+server.Address(),
+		"--iggy.username="+iggytest.Username, "--iggy.password="+iggytest.Password, "--iggy.compaction.interval=1s")...)
 }
 
 func (s session) client(opts ...kgo.Opt) *kgo.Client {

@@ -43,6 +43,8 @@ func checkRecipes(t *testing.T, binary string) {
 		"replay and skip":           checkResets,
 		"run jobs again":            checkJobRecipes,
 		"leave Iggy":                checkLeavingIggy,
+		"restore a shared topic":    checkSharedRestore,
+		"make a topic durable":      checkDurableReplacement,
 		"revoke access":             checkRevocation,
 	} {
 		t.Run(name, func(t *testing.T) {
