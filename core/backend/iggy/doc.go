@@ -40,6 +40,7 @@
 //	internal/epochs      leader epochs
 //	internal/diskguard   keeps rewrites from filling the server's disk, and stops writes after it has failed
 //	internal/inspect     checks of the server's configuration
+//	internal/nodehealth  the state of a cluster's nodes and replicas, and whether a node may be restarted
 //	internal/selftest    checks of the server's behavior, in a scratch stream
 //	internal/apache      reads the topic map and the offsets of Apache Iggy's own Kafka gateway
 //	internal/clock       the skew between the server's clock and the gateway's

@@ -180,6 +180,8 @@ func TestResponsesOfApacheCrate(t *testing.T) {
 	}
 	decodes(t, body("topics"), V010.DecodeTopics, []Topic{topic, topic})
 	topic.Incarnations = []uint64{40, 41}
+	set := ReplicaSet{Members: []uint8{7, 4}, InSync: []uint8{7}}
+	topic.ReplicaSets = []ReplicaSet{set, set}
 	for id := range uint32(2) {
 		topic.Partitions = append(topic.Partitions, iggcon.PartitionContract{Id: id, CreatedAt: 2, SegmentsCount: 3, CurrentOffset: 21, SizeBytes: 4, MessagesCount: 22})
 	}
