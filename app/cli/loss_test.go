@@ -94,8 +94,9 @@ func TestAcceptLoss(t *testing.T) {
 			require.Equal(t, "orders/0 "+unchanged, run("", accept+" --execute"))
 		}
 
+		require.Equal(t, "orders "+unchanged, run("", "topics accept-loss orders --execute"))
 		for command, want := range map[string]string{
-			"topics accept-loss orders --execute":       "needs --partition",
+			"topics accept-loss missing --execute":      "missing: UNKNOWN_TOPIC_OR_PARTITION",
 			"topics accept-loss orders -p 2 --execute":  "orders/2: UNKNOWN_TOPIC_OR_PARTITION",
 			"topics accept-loss orders -p -1 --execute": "orders/-1: UNKNOWN_TOPIC_OR_PARTITION",
 			"topics accept-loss missing -p 0 --execute": "missing/0: UNKNOWN_TOPIC_OR_PARTITION",
@@ -151,4 +152,33 @@ func TestAcceptLossReportsAFurtherLoss(t *testing.T) {
 	const accept = "topics accept-loss orders -p 0 --execute"
 	require.Contains(t, run("", accept), "has a further loss, so repeat the command; this one is accepted: the records at offsets 1 to 1")
 	require.Contains(t, run("", accept), "is served again: the records at offsets 3 to 3")
+}
+
+func TestAcceptLossOfAWholeTopic(t *testing.T) {
+	t.Parallel()
+	server, addr, run := startUncachedOrders(t)
+	run("", "topics create events -p 3")
+	for partition := range 3 {
+		run("a\nb\nc\nd\n", fmt.Sprint("produce events -p ", partition))
+	}
+	require.NoError(t, server.Lose("shop", "events", 0, 3))
+	require.NoError(t, server.Lose("shop", "events", 2, 3))
+	await := func(want string) {
+		require.EventuallyWithT(t, func(c *assert.CollectT) {
+			require.Equal(c, want, run("", "topics accept-loss events"))
+		}, time.Minute, 50*time.Millisecond)
+	}
+	const (
+		lost  = " served again: the records at offsets 1 to 3 are lost, and new records get offsets from 1 on"
+		taken = " served again: the records at offsets 1 to 3 are lost, other records have the offsets up to 1, and new records get offsets from 2 on"
+	)
+	await("events/0 would be" + lost + " events/2 would be" + lost)
+	native := iggytest.NewNative(server, nil)
+	defer native.Close()
+	require.NoError(t, native.Send("shop", "events", 2, "native"))
+	await("events/0 would be" + lost + " events/2 would be" + taken)
+	require.Equal(t, "events/0 is"+lost+" events/2 is"+taken, run("", "topics accept-loss events --execute"))
+	requireHealth(t, "-b "+addr, "OK partitions 4 partitions are served")
+	run("next\n", "produce events -p 2")
+	require.Equal(t, "next", run("", "consume events -p 2 --offset 2:end"))
 }

@@ -32,6 +32,10 @@ type Loss struct {
 	// served. Accepting the loss makes consumers skip the offsets, which are never reused. To is then
 	// the offset after them, or UnknownEnd.
 	Unreadable bool
+	// Next is the offset of the next record, if other records have taken the offsets from From on. Otherwise it is 0.
+	Next int64
+	// MaySkip is true if the storage gives the next record a higher offset after a crash, which is not known beforehand.
+	MaySkip bool
 	// Note is what else accepting the loss does, as a clause for the operator. It may be empty.
 	Note string
 }

@@ -76,5 +76,9 @@ func TestOnlyANamedUncleanElectionAcceptsALoss(t *testing.T) {
 }
 
 func TestSmallestLossNamesNoRecordThatMayNeverHaveExisted(t *testing.T) {
-	require.Equal(t, "any records from offset 28 on are lost, and new records get offsets from there", describe(backend.Loss{From: 28, To: 29}))
+	require.Equal(t, "any records from offset 28 on are lost, and new records get offsets from 28 on", describe(backend.Loss{From: 28, To: 29}))
+	require.Equal(t, "the records at offsets 7 to 9 are lost, other records have the offsets up to 11, and new records get offsets from 12 on",
+		describe(backend.Loss{From: 7, To: 10, Next: 12}))
+	require.Equal(t, "the records at offsets 7 to 9 are lost, and new records get offsets from 7 on, or much higher ones if Iggy has crashed since its last write",
+		describe(backend.Loss{From: 7, To: 10, MaySkip: true}))
 }

@@ -88,7 +88,7 @@ func TestLossOfTheOnlyMessageIsNoticed(t *testing.T) {
 
 					loss, err := b.store.AcceptLoss(t.Context(), p, "operator")
 					require.NoError(t, err)
-					require.Equal(t, backend.Loss{To: 1}, loss)
+					require.Equal(t, backend.Loss{To: 1, MaySkip: version == iggytest.V09 && format == "record"}, loss)
 					got := b.consume(p, b.insistOn(p, recordtest.Values("new")), 1<<20)
 					require.Len(t, got, 1)
 					require.Equal(t, "new", string(got[0].Value))

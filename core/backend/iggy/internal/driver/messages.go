@@ -16,7 +16,8 @@ type Messages interface {
 	// Poll reads at most count messages, in the order of their offsets. A poll by offset
 	// starts at the first stored message at or after that offset. A poll past the end
 	// returns no messages. With Capabilities.SparseOffsets, any other poll does so only if the
-	// log is empty. ErrReplyTooLarge, ErrBadReply and errors for which Unreadable
+	// log is empty, or ends with skipped offsets (Capabilities.CrashKeepsOffsets).
+	// ErrReplyTooLarge, ErrBadReply and errors for which Unreadable
 	// is true are possible in addition to the usual ones.
 	//
 	// A response may end before count messages although more follow: at MaxPollBytes, or before a failed read. Only

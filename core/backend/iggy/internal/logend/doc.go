@@ -53,6 +53,8 @@
 // Both responses show an end of 3. A's floor is 3, so its response is only late, and changes nothing. B's floor is 5,
 // so the server has restarted without that send, and positions 3 and 4 are lost.
 //
+// A server that never reuses the lost positions needs no refusal. The loss is then [Dropped], and the end stays.
+//
 // # Invariants
 //
 //  1. The log has reached the end, and the floor is not below it. Only Truncate lowers either.

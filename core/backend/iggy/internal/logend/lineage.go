@@ -54,6 +54,8 @@ type Lineage struct {
 	// NoticedAt is a time on the server's clock, in µs, at which the loss had not been noticed yet, or 0 if that
 	// is unknown. A message that was written in place of a lost one after the loss was noticed has a later time.
 	NoticedAt uint64 `json:"noticed,omitempty"`
+	// Dropped is the latest loss that the log has outlived.
+	Dropped Dropped `json:"dropped,omitzero"`
 }
 
 // Witness returns one of the lost messages, if any is known. It prefers First, because Last may be
@@ -68,11 +70,15 @@ func (l Lineage) Witness() Landmark {
 }
 
 // Restored returns the lineage of a log whose lost records are back.
-func (l Lineage) Restored() Lineage { return Lineage{First: l.First, Last: l.Last} }
+func (l Lineage) Restored() Lineage { return Lineage{First: l.First, Last: l.Last, Dropped: l.Dropped} }
 
 // Truncated returns the lineage of a log whose loss is accepted, and which continues at the position end.
-// It keeps First only if that message has survived.
+// It keeps First only if that message has survived. A log that outlives its loss keeps its landmarks, which show
+// whether the lost messages have come back.
 func (l Lineage) Truncated(end message.Position) Lineage {
+	if l.Dropped.Open() {
+		return l
+	}
 	// Padding may have moved the end beyond a first message that was lost.
 	firstWasLost := l.Lost && l.First.Position >= l.FirstLost
 	if l.First.Position >= end || firstWasLost {

@@ -71,6 +71,9 @@ func (m *Machine) KeepLatest() {
 // which is lower if an earlier loss began before this one. noticed becomes Lineage.NoticedAt.
 func (m *Machine) RecordLoss(from message.Position, noticed uint64) message.Position {
 	m.KeepLatest()
+	if d := m.Lineage.Dropped; d.Open() { // the log has not outlived that loss after all
+		from, m.Lineage.Dropped = min(from, d.From), Dropped{}
+	}
 	if !m.Lineage.Lost {
 		m.Lineage.Lost = true
 		m.Lineage.FirstLost, m.Lineage.NoticedAt = from, noticed

@@ -40,6 +40,7 @@ type Machine struct {
 	// Lineage is stored in the journal. latest is the last known message, and is only in memory until KeepLatest.
 	Lineage Lineage
 	latest  Landmark
+	skipped Skipped
 
 	// Sending is true between BeginSend and EndSend, and SendBase is the first offset of that send. Frozen and Fencing
 	// each stop End from advancing; see Freeze and Fence. heldAt is the position from which Hold hides messages from

@@ -94,7 +94,7 @@ func (l *Logs) AcceptLoss(ctx context.Context, id backend.Partition, principal s
 		if err != nil && !stored.IsHoleError(err) {
 			return backend.Loss{}, err
 		}
-		return accepted.Loss, nil
+		return p.loss.Describe(accepted), nil
 	}
 }
 

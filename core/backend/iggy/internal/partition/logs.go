@@ -95,8 +95,9 @@ type resources struct {
 	txns          *txn.Settings
 	checkpointing *recovery.CheckpointLock
 
-	skipped atomic.Int64 // messages that could not be read
-	resent  atomic.Int64 // batches that were sent again because of a torn write
+	skipped  atomic.Int64 // messages that could not be read
+	outlived atomic.Int64 // see Logs.Outlived
+	resent   atomic.Int64 // batches that were sent again because of a torn write
 }
 
 // topicStats is the state that the partitions of a topic share: the topic statistics, the format and some counters.
@@ -306,6 +307,9 @@ func find(partitions []*Partition, index int64) *Partition {
 func search(partitions []*Partition, index int64) (int, bool) {
 	return part.Search(partitions, index, func(p *Partition) uint32 { return p.Index })
 }
+
+// Outlived returns how often a partition has lost its end in a crash of Iggy, and has stayed served.
+func (l *Logs) Outlived() int64 { return l.env.outlived.Load() }
 
 // Skipped returns the number of messages that readers skip because they cannot be read.
 func (l *Logs) Skipped() int64 { return l.env.skipped.Load() }

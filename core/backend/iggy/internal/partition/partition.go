@@ -63,7 +63,7 @@ func newPartition(env *shared, id backend.Partition, stats *topicStats) *Partiti
 	}
 	p.loss = &recovery.LossHandler{
 		Partition: who, Bounds: b, Checkpoint: b.Checkpoint, Hidden: b.Hidden, Watchers: b.Watchers,
-		Txns: p.txns, Incarnations: remedy.incarnations, AcceptTruncation: env.cfg.AcceptTruncation,
+		Txns: p.txns, Incarnations: remedy.incarnations, AcceptTruncation: env.cfg.AcceptTruncation, Outlived: &env.outlived,
 		CheckpointLock: env.checkpointing, DropCachedRecords: func() { p.DropCachedRecords() }, ReplaceCompaction: cleanerLog{p}.SaveState,
 		CheckTopicExists: func(ctx context.Context) error {
 			who.InvalidateTopic()
@@ -75,11 +75,11 @@ func newPartition(env *shared, id backend.Partition, stats *topicStats) *Partiti
 	p.deferred.unchecked.Store(1) // an earlier leader may have deferred markers
 	p.log = &stored.Log{
 		Partition: who, Server: env.Server, Barrier: remedy.barrier, StaleReads: caps.StaleReads, LimitedPolls: caps.LimitedPolls,
-		DenseIfSynced: caps.DenseIfSynced, FailedReads: env.FailedReads, Clock: env.cfg.Clock, Bounds: b, Hidden: b.Hidden, Sizes: b.Sizes, Loss: p.loss,
+		SparseOffsets: caps.SparseOffsets, DenseIfSynced: caps.DenseIfSynced, CrashKeepsOffsets: caps.CrashKeepsOffsets,
+		LastConnection: env.LastConnection, FailedReads: env.FailedReads, Clock: env.cfg.Clock, Bounds: b, Hidden: b.Hidden, Sizes: b.Sizes, Loss: p.loss,
 	}
 	damage := &stored.Damage{
-		Partition: who, Hidden: b.Hidden, IggyLog: p.log, Salvager: remedy.salvager, SparseOffsets: caps.SparseOffsets,
-		Skipped: &env.skipped,
+		Partition: who, Hidden: b.Hidden, IggyLog: p.log, Salvager: remedy.salvager, Skipped: &env.skipped,
 	}
 	p.scanner = &stored.Scanner{Partition: who, Hidden: b.Hidden, Sizes: b.Sizes, IggyLog: p.log, Damage: damage, MaxReplyBytes: env.cfg.MaxReplyBytes}
 	filterMemory := env.formats.FilterMemory(who.ID)

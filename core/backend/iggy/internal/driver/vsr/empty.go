@@ -16,8 +16,8 @@ import (
 // and no messages. Believing either would lose or duplicate records, so the driver checks
 // such responses against the partition's statistics.
 //
-// An offset gap never explains an empty response. The offsets that a server skips
-// after a crash lie between two messages, and a poll into them returns the later one.
+// The offsets that a server skips after a crash lie between two messages, and a poll into them returns the later one.
+// So a gap explains no empty response, except at the end of a log of server 0.10 (v010_skipped.go).
 
 // covers reports whether a poll must return a message if a log holds one at its current offset.
 func covers(from iggcon.PollingStrategy, current uint64) bool {
@@ -67,6 +67,9 @@ func (d *Driver) confirmEmpty(ctx context.Context, p partition, from iggcon.Poll
 	polled, err = d.version.poll(ctx, p, from, count)
 	if err != nil || len(polled.Messages) > 0 || size.explains(from, count, polled.Current) {
 		return polled, err
+	}
+	if polled.Current == size.current && d.onlySkippedFollow(ctx, p, topic, size, from) {
+		return polled, nil
 	}
 	return driver.Polled{}, driver.FailedRead(p.topic, p.id)
 }

@@ -283,6 +283,7 @@ func (t *Stats) describe(ctx context.Context, partitions []*Tracker) (native boo
 		d := &details.Partitions[i]
 		if j, ok := search(partitions, int64(d.Id)); ok {
 			reports[j] = reportOf(d, known[j])
+			reports[j].End = partitions[j].meant(reports[j].End)
 		}
 	}
 	t.unexplained = false

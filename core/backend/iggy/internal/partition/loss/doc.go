@@ -17,7 +17,8 @@
 //
 //  1. An offset that a client has seen never gets another record, and no consumer passes a missing
 //     record, before that loss is accepted. The journal keeps a truncation for later leaders, however long
-//     the log grows again.
+//     the log grows again. The exception is a log that outlives a crash (recovery.LossHandler.OutlivesCrash): consumers
+//     pass its lost records without consent, but their offsets are not reused either.
 //  2. Only recovery.LossHandler.Accept and the functions in its file give records up. They do so for one
 //     finding, and only while it is current. Consent is an argument, so no read can use it.
 //  3. iggy.accept_truncation accepts only the loss of a log's end: [Truncated] and [TruncatedAfterBase].

@@ -39,7 +39,8 @@
 //
 // The LossHandler gathers facts, and package loss returns a verdict on them. If records are lost, the verdict has a
 // finding, with the cause and the lost offsets. The partition is then usually refused: its requests fail until the
-// records are back, or until an operator accepts the loss, and so gives them up (accept.go).
+// records are back, or until an operator accepts the loss, and so gives them up (accept.go). A log whose server never
+// reuses the lost offsets stays served (v010_crash.go).
 //
 // # Shared parts
 //

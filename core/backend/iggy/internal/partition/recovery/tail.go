@@ -18,7 +18,8 @@ import (
 // The error stored.ErrTruncatedMeanwhile always means that the response is outdated, and that the caller must poll again.
 
 // Examine handles a response that may show a truncated log. If it does, Examine refuses the partition and returns a
-// loss.Refusal, unless iggy.accept_truncation is set. If many responses show the same loss, it acts only once.
+// loss.Refusal, unless the log outlives the loss, or iggy.accept_truncation is set. If many responses show the same
+// loss, it acts only once.
 func (l *LossHandler) Examine(ctx context.Context, response loss.Facts) error {
 	verdict, err := l.diagnoser.diagnose(ctx, response)
 	switch {
@@ -29,6 +30,8 @@ func (l *LossHandler) Examine(ctx context.Context, response loss.Facts) error {
 			return err
 		}
 		return stored.ErrTruncatedMeanwhile // the next poll is served
+	case l.OutlivesCrash() && fitsCrash(verdict.Shortfall):
+		return l.outlive(ctx, verdict.Shortfall)
 	case !l.AcceptTruncation:
 		return l.refuseIfRecordsLost(ctx, verdict.Finding)
 	}

@@ -55,12 +55,16 @@ type Bounds interface {
 	NoteCompared(logend.PollStart)
 	CheckContinuity(end message.Position, first logend.Landmark, c *clock.Clock)
 	ConfirmEnd(message.Position)
+	Skip(logend.Skipped)
+	Drop(logend.Dropped)
+	Resume(d logend.Dropped, first message.Position)
 }
 
 // Loss handles a log that has lost records. See recovery.LossHandler.
 type Loss interface {
 	Examine(ctx context.Context, seen loss.Facts) error
 	HandleRecreation(ctx context.Context, before logend.PollStart, recreated *driver.Recreated) error
+	OutlivesCrash() bool
 }
 
 // Log polls a partition's log as Iggy stores it, including the positions that are hidden from readers.
@@ -68,23 +72,27 @@ type Loss interface {
 // Invariant: every response, except to Peek, updates the bounds before the caller gets it. If a response shows a
 // shorter log than is known to exist, or other messages, Loss examines it, and its end is not recorded.
 type Log struct {
-	Partition     *part.Identity
-	Server        driver.Storage
-	Barrier       driver.Barrier
-	StaleReads    bool
-	LimitedPolls  bool
-	DenseIfSynced bool
-	Clock         *clock.Clock
-	Bounds        Bounds
-	Hidden        *bounds.Hidden
-	Sizes         *bounds.Sizes
-	Loss          Loss
-	Deletions     Deletions
+	Partition         *part.Identity
+	Server            driver.Storage
+	Barrier           driver.Barrier
+	StaleReads        bool
+	LimitedPolls      bool
+	SparseOffsets     bool
+	DenseIfSynced     bool
+	CrashKeepsOffsets bool
+	LastConnection    func() uint64
+	Clock             *clock.Clock
+	Bounds            Bounds
+	Hidden            *bounds.Hidden
+	Sizes             *bounds.Sizes
+	Loss              Loss
+	Deletions         Deletions
 	// FailedReads counts the cases in which the server omits messages without an error.
 	FailedReads *FailedReads
 
 	denied    atomic.Bool                      // a rejected poll has been logged, and no poll has succeeded since
 	skippedAt atomic.Pointer[message.Position] // where the server has last skipped stored messages; see v010_index.go
+	examined  atomic.Uint64                    // the connection after which the log was last examined; see v010_crash.go
 }
 
 // PollAt polls count messages from a position on.
@@ -111,6 +119,7 @@ func (l *Log) Poll(ctx context.Context, from iggcon.PollingStrategy, count uint3
 // pollSince sends a poll, and compares the response with before, which is what was known before the request. It polls
 // again if the partition turns out to have been recreated, or was truncated meanwhile.
 func (l *Log) pollSince(ctx context.Context, before logend.PollStart, from iggcon.PollingStrategy, count uint32) (driver.Polled, error) {
+	connection := l.connection()
 	polled, err := l.send(ctx, from, count)
 	if recreated, ok := errors.AsType[*driver.Recreated](err); ok {
 		if err := l.Loss.HandleRecreation(ctx, before, recreated); err != nil {
@@ -122,7 +131,10 @@ func (l *Log) pollSince(ctx context.Context, before logend.PollStart, from iggco
 		return polled, l.PollError(err)
 	}
 	fromStart := count > 0 && (from.Kind == iggcon.POLLING_FIRST || from.Kind == iggcon.POLLING_OFFSET && from.Value == 0)
-	err = l.observe(ctx, polled, before, fromStart)
+	err = l.correctEnd(ctx, connection, before, &polled)
+	if err == nil {
+		err = l.observe(ctx, polled, before, fromStart)
+	}
 	if errors.Is(err, ErrTruncatedMeanwhile) {
 		return l.Poll(ctx, from, count)
 	}
@@ -180,6 +192,14 @@ func (e RejectedPoll) Unwrap() error { return e.error }
 func (l *Log) observe(ctx context.Context, polled driver.Polled, before logend.PollStart, fromStart bool) error {
 	end, certain := endOf(polled, before.Floor)
 	empty := polled.Current == 0 && len(polled.Messages) == 0
+	switch dropped := before.Lineage.Dropped; {
+	case dropped.EndsLog(end, empty) && dropped.To >= before.Floor:
+		return l.observeFullLength(ctx, polled, before, dropped.To, true, fromStart)
+	case dropped.Open() && end > dropped.From:
+		if err := l.examineResumption(ctx, before, end); err != nil {
+			return err
+		}
+	}
 	// If the log has had exactly one message and none is shown, that counts as a loss only if one is known already, or
 	// if retention cannot have deleted the message.
 	if empty && before.Floor == 1 && (before.Lineage.Lost || fromStart && l.keepsFirst(ctx, before.Lineage.First)) {
@@ -235,6 +255,7 @@ func (l *Log) observeFullLength(ctx context.Context, polled driver.Polled, befor
 	if fromStart {
 		// Examine has just compared the first message with the lineage, so this is still the same log.
 		l.Bounds.NoteCompared(before)
+		l.keepEmptyStart(before.Lineage, first)
 	} else {
 		// Nothing was compared. If this may be another log, the next reader has to poll the first message.
 		l.Bounds.CheckContinuity(end, first, l.Clock)
@@ -300,7 +321,7 @@ func (l *Log) PollFirstStored(ctx context.Context) (_ bounds.Extent, firstStored
 	if err != nil {
 		return bounds.Extent{}, 0, err
 	}
-	return l.Bounds.ObserveStart(start, first, began), firstStored, nil
+	return l.Bounds.ObserveStart(l.Bounds.Snapshot().Lineage.Dropped.LogStart(start), first, began), firstStored, nil
 }
 
 // pollStart returns the first position that Iggy stores, and what its message shows.

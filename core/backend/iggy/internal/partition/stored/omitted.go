@@ -41,7 +41,7 @@ func (d *Damage) explainOmission(ctx context.Context, at, until message.Position
 	if d.IggyLog.dense() {
 		return nil, false, d.failedRead()
 	}
-	if d.SparseOffsets {
+	if d.IggyLog.SparseOffsets {
 		skipped, err = d.skipUnassigned(ctx, at, b, later)
 		return nil, skipped, err
 	}
@@ -127,8 +127,14 @@ func (d *Damage) nextPresent(ctx context.Context, missing, next message.Position
 // driver.Capabilities.SparseOffsets never assigned. Scans in both directions then cross the
 // gap in one step, however wide it is. Nothing was lost, so nothing is logged or counted.
 func (d *Damage) skipUnassigned(ctx context.Context, at message.Position, b bounds.Extent, later []message.Message) (skipped bool, err error) {
-	if len(later) == 0 {
-		return false, d.failedRead() // only a later message proves a gap
+	if len(later) == 0 { // only a later message proves a gap, unless a crash is known to have left it
+		s := d.IggyLog.Bounds.Snapshot()
+		next, vacant := s.Vacant(at)
+		if !vacant {
+			return false, d.failedRead()
+		}
+		d.Hidden.Gaps.AddMissing(gaps.Range{First: at, Next: next})
+		return true, nil
 	}
 	// The gap ends at later[0], but may begin before at. Search backwards for its beginning, in steps that double, and
 	// then by bisection. The positions from first on are known to be in the gap, and the search does not go below low.

@@ -22,6 +22,9 @@ func (l *Log) dense() bool {
 	return l.DenseIfSynced && t != nil && t.Durability == driver.DurabilitySynced
 }
 
+// MaySkip reports whether the server skips positions of the log after a crash. A cluster never does.
+func (l *Log) MaySkip() bool { return l.SparseOffsets && !l.StaleReads && !l.dense() }
+
 // rejectGaps returns the messages of a response that precede any gap. If the response to a poll from the position at
 // begins with a gap, the error is a driver.ErrFailedRead.
 func (l *Log) rejectGaps(ctx context.Context, at message.Position, polled driver.Polled) (driver.Polled, error) {
