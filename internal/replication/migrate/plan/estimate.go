@@ -123,7 +123,8 @@ func (s *sample) finish() {
 // iggySize returns about the size of a record as an Iggy message, in which the key, each header, the
 // codec and the layout's version are user headers.
 func iggySize(r *cluster.Record) int {
-	const messageHeader, userHeader = 64, 18
+	const messageHeader, userHeader = 48, 18
+	const writerHeaders = 54 // kafka.d and kafka.w, which every message has on Iggy 0.10
 	headers := 1 + r.Headers.Len()
 	if r.Key != nil {
 		headers++
@@ -131,5 +132,5 @@ func iggySize(r *cluster.Record) int {
 	if r.Codec != record.None {
 		headers++
 	}
-	return messageHeader + headers*userHeader + r.Size()
+	return messageHeader + writerHeaders + headers*userHeader + r.Size()
 }
