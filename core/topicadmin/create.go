@@ -60,7 +60,7 @@ func (c *Creator) Create(ctx context.Context, t *kmsg.CreateTopicsRequestTopic, 
 	c.created[key] = true
 	leaders := Reassignment{}
 	for _, a := range t.ReplicaAssignment {
-		leaders.Add(backend.Partition{Topic: topic.ID, Index: a.Partition}, a.Replicas)
+		leaders.AddNew(c.topics, backend.Partition{Topic: topic.ID, Index: a.Partition}, a.Replicas)
 	}
 	return topic, leaders.Apply(ctx, c.topics)
 }
@@ -203,7 +203,7 @@ func (c *Creator) ReplicationFactor(topic uuid.UUID, requested int16) int16 {
 
 // replicas returns how many copies of a partition the backend can store.
 func (c *Creator) replicas() int16 {
-	return int16(min(max(len(backend.StorageNodesOf(c.topics)), 1), math.MaxInt16)) // #nosec G115 -- clamped
+	return int16(min(copiesOf(c.topics, uuid.Nil), math.MaxInt16)) // #nosec G115 -- clamped
 }
 
 // counts checks the numbers of partitions and replicas.

@@ -2,7 +2,9 @@ package storedconfigs
 
 import (
 	"context"
+	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -21,6 +23,7 @@ type broker struct {
 	catalog *topicconfig.Catalog
 	store   backend.TopicDefaults // nil if the backend lacks the capability
 	topics  settings.Topics
+	backend backend.Backend
 }
 
 // describe returns the configs of a broker. An empty name means the cluster's defaults, of which it returns only those
@@ -69,10 +72,25 @@ func (b broker) apply(defaults topicconfig.Defaults, e topicadmin.Edit) (_ topic
 			return defaults, err
 		}
 	}
-	// A value other than 1 is refused only if this edit changes it, so that a stored one does not block other edits.
-	if value, set := (*configs)[minInsyncReplicas]; set && value != "1" && value != minInsyncBefore && !b.topics.AcceptAnyReplicationFactor {
-		return defaults, &backend.ConfigError{Name: minInsyncReplicas, Reason: "must be 1, because the gateway is the only replica. " + topicadmin.ReplicationHint}
+	// The value is checked only if this edit changes it, so that a stored one does not block other edits.
+	if value, set := (*configs)[minInsyncReplicas]; set && value != minInsyncBefore {
+		if err := b.checkMinInsync(value); err != nil {
+			return defaults, err
+		}
 	}
 	_, err = b.catalog.With(defaults)
 	return defaults, err
+}
+
+// checkMinInsync refuses a canonical min.insync.replicas that promises more copies than a write waits for.
+func (b broker) checkMinInsync(value string) error {
+	quorum := backend.StorageNodesOf(b.backend).Quorum()
+	if n, err := strconv.Atoi(value); err == nil && n <= quorum || b.topics.AcceptAnyReplicationFactor {
+		return nil
+	}
+	reason := "must be 1, because the gateway is the only replica. "
+	if quorum > 1 {
+		reason = fmt.Sprintf("must be at most %d, because a write waits for that many nodes of the storage cluster. ", quorum)
+	}
+	return &backend.ConfigError{Name: minInsyncReplicas, Reason: reason + topicadmin.ReplicationHint}
 }

@@ -41,7 +41,7 @@ type Store struct {
 func New(d Deps) *Store {
 	defaults, _ := backend.As[backend.TopicDefaults](d.Backend)
 	s := &Store{
-		broker: broker{d.Catalog, defaults, d.Topics},
+		broker: broker{d.Catalog, defaults, d.Topics, d.Backend},
 		groups: d.Groups,
 		tables: map[kmsg.ConfigResourceType]*table{
 			kmsg.ConfigResourceTypeGroupConfig:   newTable(d.Backend, groupSchema(d.Groups, d.Broker)),
