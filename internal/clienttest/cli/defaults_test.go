@@ -3,6 +3,7 @@
 package cli
 
 import (
+	"fmt"
 	"maps"
 	"net/http"
 	"os"
@@ -14,6 +15,9 @@ import (
 
 	"github.com/iggykafka/gateway/core/backend/iggy/iggytest"
 	"github.com/iggykafka/gateway/internal/clienttest"
+	"github.com/iggykafka/gateway/internal/clienttest/internal/several"
+	"github.com/iggykafka/gateway/internal/test/porttest"
+	"github.com/iggykafka/gateway/internal/test/processtest"
 )
 
 // TestDefaultReplicationOnAnIggyCluster runs Connect, MirrorMaker and Streams with their default replication factors,
@@ -54,4 +58,22 @@ func TestDefaultReplicationOnAnIggyCluster(t *testing.T) {
 		})
 		requireCopies(t, map[string]int{"app-counts-changelog": 3})
 	})
+}
+
+// startOnIggy starts three gateways whose new topics have the batch format.
+func startOnIggy(t *testing.T, server iggytest.Addressed) *gateway {
+	g, program := &gateway{t: t, addresses: map[int32]string{}}, processtest.Build(t)
+	flags := []string{
+		"--storage.backend=iggy", "--iggy.address", server.Address(), "--iggy.token", iggytest.Token(t, server), "--iggy.format=batch",
+		"--iggy.compaction.interval=1s", "--iggy.lease_time=6s", "--scale_out.enabled=true", "--scale_out.secret_file", several.SecretFile(t),
+		"--groups.coordinator=durable", "--groups.initial_rebalance_delay=0s", "--admin.listen=",
+	}
+	for id := int32(1); id <= 3; id++ {
+		g.addresses[id] = porttest.Address(t)
+		p := program.Start(t, append([]string{"--listen", g.addresses[id], "--node_id", fmt.Sprint(id)}, flags...)...)
+		p.AwaitReady()
+		g.processes = append(g.processes, p)
+	}
+	several.Settle(t, g.addresses)
+	return g
 }

@@ -31,6 +31,7 @@ var mutants = slices.Concat(
 	journalMutants,
 	partitionMutants,
 	poolMutants,
+	quorumMutants,
 	replicaMutants,
 	rewriteMutants,
 	storageMutants,

@@ -38,6 +38,9 @@ func (m mutant) test() string {
 	if strings.HasPrefix(m.name, "pool: ") {
 		return "TestPool"
 	}
+	if strings.HasPrefix(m.name, "quorum: ") {
+		return "TestQuorum"
+	}
 	return "TestSeeds"
 }
 
