@@ -5,6 +5,7 @@ package simulation
 import (
 	"maps"
 	"math/rand/v2"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -19,6 +20,9 @@ import (
 )
 
 const quorumRounds = 3
+
+// noQuorum matches what gateways report while a restart leaves the cluster with one node.
+var noQuorum = regexp.MustCompile(`Iggy keeps refusing the requests of a partition|but does not commit them`)
 
 // TestQuorum tests this invariant: while two nodes with intact disks and one gateway run, every topic that the gateway
 // has created with three replicas serves within a bounded time.
@@ -49,6 +53,7 @@ func newQuorumScene(t *testing.T, seed uint64) *quorumScene {
 		Lease: 4 * time.Second, Latency: general.Latency, Jitter: general.Jitter, Sync: true,
 	}
 	s := &quorumScene{run: startRun(t, seed, p), election: pick(random, 2*time.Second, 5*time.Second)}
+	s.expectedErrors = noQuorum
 	s.log.Infof("an election takes %v", s.election)
 	s.Cluster.SetElectionTime(s.election)
 	s.probe, s.table = newProbe(t, s.Deployment), newTable(s.run, rewritePlan{plan: p, Erases: true})
