@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/iggykafka/gateway/core/backend"
+	"github.com/iggykafka/gateway/core/backend/iggy/iggytest"
 	"github.com/iggykafka/gateway/core/record/recordtest"
 )
 
@@ -85,7 +86,7 @@ func TestLossStaysUntilItIsAccepted(t *testing.T) {
 	eachEmptying(t, func(t *testing.T, s *site, empty func()) {
 		s.populate()
 		empty()
-		require.Equal(t, backend.Loss{To: 5}, s.awaitLoss())
+		require.Equal(t, backend.Loss{To: 5, MaySkip: strings.Contains(t.Name(), string(iggytest.V09))}, s.awaitLoss())
 		s.refill()
 		s.requireRefused()
 		if s.leader != s.controller {
