@@ -4,6 +4,7 @@ package simulation
 
 import (
 	"fmt"
+	"net/netip"
 	"testing"
 	"time"
 
@@ -90,6 +91,34 @@ func TestLostMachineCostsTheLongerOfElectionAndLease(t *testing.T) {
 				f.elect(iggytest.Node.Pause, election)
 				f.t.Cleanup(g.Pause())
 				f.resumes(election + afterCrash + time.Second)
+			})
+		})
+	}
+}
+
+// Iggy replaces no primary that the other nodes still reach, so its partitions need a gateway that reaches it too.
+func TestGatewayThatReachesFewerNodesLeadsNoPartitions(t *testing.T) {
+	const lease = 4 * time.Second
+	for name, victim := range map[string]func(failover) *sim.Gateway{"controller": failover.Controller, "member": failover.other} {
+		t.Run(name, func(t *testing.T) {
+			withFailover(t, onCluster010(sim.Active, lease), func(f failover) {
+				f.Cluster.Elect(0)
+				f.resumes(afterSilence)
+				g, node, before := victim(f), f.Cluster.Nodes()[2], f.leaders()
+
+				node.Kill()
+				time.Sleep(4 * lease)
+				node.Start()
+				time.Sleep(4 * lease)
+				require.Equal(f.t, before, f.leaders(), "a node that is down for all moves nothing")
+
+				heal := f.Network.Refuse(g.IP, netip.MustParseAddrPort(node.Address()))
+				time.Sleep(3 * lease)
+				require.NotContains(f.t, f.leaders(), g.ID)
+				f.resumes(lease)
+				heal()
+				time.Sleep(3 * lease)
+				require.Contains(f.t, f.leaders(), g.ID)
 			})
 		})
 	}

@@ -73,7 +73,7 @@ func (p *Process) Dial(ctx context.Context, address string) (net.Conn, error) {
 		}
 	}
 	l := n.listeners[remote]
-	if l == nil || p.killed {
+	if l == nil || p.killed || out.refused[remote.Port()] {
 		return nil, opError("dial", syscall.ECONNREFUSED)
 	}
 	n.dials++

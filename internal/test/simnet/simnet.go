@@ -38,6 +38,7 @@ type link struct {
 	delay    time.Duration
 	rate     int // bytes per second for each connection, or 0
 	uses     int
+	refused  map[uint16]bool // the ports at the other end that refuse connections
 }
 
 // outage counts overlapping faults.
@@ -74,14 +75,18 @@ func (n *Network) Cut(from, to netip.Addr) (heal func()) {
 func (n *Network) Wall(from, to netip.Addr) (heal func()) {
 	begin := func() {
 		n.link(from, to).walled.begin()
-		for c := range n.conns {
-			if c.dialed && c.local.Addr() == from && c.remote.Addr() == to {
-				c.in.reset()
-				c.out.reset()
-			}
-		}
+		n.reset(func(c *conn) bool { return c.dialed && c.local.Addr() == from && c.remote.Addr() == to })
 	}
 	return n.fault(begin, func() { n.link(from, to).walled.count-- })
+}
+
+// Refuse breaks the connections from an address to one port, and refuses new ones until heal is called.
+func (n *Network) Refuse(from netip.Addr, to netip.AddrPort) (heal func()) {
+	begin := func() {
+		n.link(from, to.Addr()).refused[to.Port()] = true
+		n.reset(func(c *conn) bool { return c.local.Addr() == from && c.remote == to })
+	}
+	return n.fault(begin, func() { delete(n.link(from, to.Addr()).refused, to.Port()) })
 }
 
 // Slow adds a delay to everything from one address to another, until heal is called.
@@ -98,12 +103,10 @@ func (n *Network) Narrow(from, to netip.Addr, rate int) (heal func()) {
 // Reset breaks all connections between two addresses, and discards what is unread.
 func (n *Network) Reset(a, b netip.Addr) {
 	n.change(func() {
-		for c := range n.conns {
-			if ends := [2]netip.Addr{c.local.Addr(), c.remote.Addr()}; ends == [2]netip.Addr{a, b} || ends == [2]netip.Addr{b, a} {
-				c.in.reset()
-				c.out.reset()
-			}
-		}
+		n.reset(func(c *conn) bool {
+			ends := [2]netip.Addr{c.local.Addr(), c.remote.Addr()}
+			return ends == [2]netip.Addr{a, b} || ends == [2]netip.Addr{b, a}
+		})
 	})
 }
 
@@ -131,9 +134,18 @@ func (n *Network) change(apply func()) {
 func (n *Network) link(from, to netip.Addr) *link {
 	key := [2]netip.Addr{from, to}
 	if n.links[key] == nil {
-		n.links[key] = &link{loopback: from == to}
+		n.links[key] = &link{loopback: from == to, refused: map[uint16]bool{}}
 	}
 	return n.links[key]
+}
+
+func (n *Network) reset(matches func(*conn) bool) {
+	for c := range n.conns {
+		if matches(c) {
+			c.in.reset()
+			c.out.reset()
+		}
+	}
 }
 
 // transit returns how long the next bytes on a link take.

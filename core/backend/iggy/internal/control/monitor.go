@@ -33,8 +33,8 @@ func (c *Controller) monitor(ctx context.Context) {
 		// If the controller itself has had to wait for Iggy, that may have delayed renewals. Members are not to blame.
 		stalled := c.Journal.Current(ctx) != nil || time.Since(ticked) > lease.Grace(c.cfg.LeaseTime)
 		content, _ := c.feed.latest()
-		removable := false
-		for _, m := range protocol.ReadMembers(content) {
+		members, removable := protocol.ReadMembers(content), false
+		for _, m := range members {
 			if !m.Promoted {
 				c.tick(ctx, m, stalled)
 			}
@@ -43,6 +43,7 @@ func (c *Controller) monitor(ctx context.Context) {
 		if removable {
 			_ = c.Journal.Amend(ctx, c.removals) // after a failure, the next tick tries again
 		}
+		c.markCutOff(ctx, members)
 	}
 }
 

@@ -24,6 +24,9 @@ type session struct {
 	// connections are the member's connections to Iggy, as of its last renewal. failure is the error of the last probe.
 	connections []string
 	failure     error
+	// reachableNodes is from its last renewal too. fewerSince is when another member began to reach more, or zero.
+	reachableNodes int
+	fewerSince     time.Time
 	// sequence is the sequence number of the last ordered call that was accepted.
 	sequence uint64
 	// contested is when the incarnation first asked for another member's node ID or address; see Controller.outlives.
@@ -95,7 +98,7 @@ func (s *sessions) grant(r protocol.RenewRequest) error {
 		if !s.Renew(time.Now(), r.Lag) {
 			return protocol.ErrNotMember
 		}
-		s.connections = r.Connections
+		s.connections, s.reachableNodes = r.Connections, r.ReachableNodes
 		return nil
 	})
 }

@@ -157,6 +157,9 @@ func (m *Member) renew(ctx context.Context, confirm bool, waited time.Duration) 
 	if m.connections != nil {
 		request.Connections = m.connections()
 	}
+	if m.reachableNodes != nil {
+		request.ReachableNodes = m.reachableNodes()
+	}
 	if request.Lag > m.cfg.LeaseTime {
 		return errNotFollowing
 	}

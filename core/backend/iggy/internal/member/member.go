@@ -65,6 +65,8 @@ type Deps struct {
 	Log      *zap.Logger
 	// Connections returns the gateway's connections to Iggy, as the server lists them. It may be nil.
 	Connections func() []string
+	// ReachableNodes returns how many nodes of an Iggy cluster respond to the gateway. It may be nil.
+	ReachableNodes func() int
 	// Changed is called with the changed keys after the cache and View show the changes. keys is nil after a snapshot.
 	// Calls do not overlap, and Commit and Sync return only after the call for their changes. It must not block.
 	Changed func(keys []string)
@@ -82,8 +84,9 @@ type Member struct {
 	failures  failures   // logs why the member gets no lease
 	exclusion *exclusion // notices that it cannot join
 	watch     *controllerWatch
-	// connections is Deps.Connections.
-	connections func() []string
+	// connections and reachableNodes are those of Deps.
+	connections    func() []string
+	reachableNodes func() int
 }
 
 // New returns a new incarnation, which does nothing before Join or Promote.
@@ -100,7 +103,7 @@ func New(cfg Config, deps Deps) *Member {
 	}
 	m.lease.election = cfg.Election
 	m.watch = &controllerWatch{client: m.client}
-	m.writer, m.connections = newWriter(m.client), deps.Connections
+	m.writer, m.connections, m.reachableNodes = newWriter(m.client), deps.Connections, deps.ReachableNodes
 	m.failures = failures{log: deps.Log, interval: cfg.LeaseTime / 2}
 	m.exclusion = &exclusion{leaseTime: cfg.LeaseTime}
 	protocol.Probe.Handle(deps.Peers, m.probe)

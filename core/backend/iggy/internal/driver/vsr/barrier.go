@@ -21,8 +21,6 @@ import (
 // must commit, after which the primary has applied all earlier ones. The only such write
 // that adds no message is storing a consumer offset.
 
-const electionTimeouts = driver.ElectionTimeouts
-
 var (
 	errStale       = errors.New("no reachable node of the Iggy cluster has caught up with the partition")
 	errMaybeEmpty  = errors.New("a partition looks empty, but an unreachable node of the Iggy cluster may have acknowledged its first message")

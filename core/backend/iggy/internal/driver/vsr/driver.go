@@ -54,7 +54,7 @@ func New(cfg driver.Config, opts driver.Options) (*Driver, error) {
 		return nil, err
 	}
 	d := &Driver{cfg: cfg, priorityStream: opts.PriorityStream, log: cmp.Or(opts.Log, zap.NewNop()), registry: opts.Metrics}
-	d.stalls = newStallReporter(d.log, electionTimeouts*cfg.RequestTimeout)
+	d.stalls = newStallReporter(d.log, driver.ElectionTimeouts*cfg.RequestTimeout)
 	d.logs.topics, d.routes.topics = map[driver.Topic]replicatedTopic{}, map[driver.Topic]*topicRoutes{}
 	d.lists.streams, d.emptyLogs.topics = map[string][]iggcon.Topic{}, map[driver.Topic]map[uint32]emptyLog{}
 	d.refusals = newRefusals(d)

@@ -196,7 +196,7 @@ func (d *Driver) refusesPartition(err error) bool {
 // refusalLimit is longer on a cluster, where an election refuses requests too.
 func (d *Driver) refusalLimit() time.Duration {
 	if d.nodes.Replicated() {
-		return electionTimeouts * d.cfg.RequestTimeout
+		return driver.ElectionTimeouts * d.cfg.RequestTimeout
 	}
 	return d.cfg.RequestTimeout
 }

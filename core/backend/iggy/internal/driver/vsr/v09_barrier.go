@@ -103,7 +103,7 @@ func (d server09) confirmNoMessages(ctx context.Context, p partition, log *repli
 	// The witnesses are the unreachable nodes that may have acknowledged a send.
 	goneSinceCreation := func(n *cluster.Node) bool { return n.LastSeen().Before(log.created) && log.knownEnd() == 0 }
 	witnesses := slices.DeleteFunc(slices.Clone(absent), goneSinceCreation)
-	electionTime := electionTimeouts * d.cfg.RequestTimeout
+	electionTime := driver.ElectionTimeouts * d.cfg.RequestTimeout
 	recent := slices.ContainsFunc(witnesses, func(n *cluster.Node) bool { return began.Sub(n.LastSeen()) < electionTime })
 	// If enough nodes are absent to commit a send, too few are left to elect a primary.
 	if recent || len(witnesses) >= d.nodes.Status().Quorum() {
