@@ -92,6 +92,19 @@ func TestCredentialsForSecretsKeepOneUsersFile(t *testing.T) {
 	require.NotContains(t, output, "users")
 }
 
+func TestCredentialsOfIggyNodesKeepTheirSecrets(t *testing.T) {
+	t.Parallel()
+	const addNodes = "sh credentials.sh --nodes 10.0.0.11 10.0.0.12\n"
+	run := shell(t)
+	output, err := run(createCredentials + addNodes + verifyStrictly + `10.0.0.11/ca.crt -verify_ip 10.0.0.12 10.0.0.12/tls.crt
+		grep -Ex 'IGGY_CLUSTER_AUTH_SHARED_SECRET=.{64}' 10.0.0.11/secrets.env
+		rm -r 10.0.0.12 10.0.0.11/tls.crt;` + addNodes + "cmp 10.0.0.11/secrets.env 10.0.0.12/secrets.env; test -s 10.0.0.11/tls.crt")
+	require.NoError(t, err, output)
+	output, err = run("rm secrets.env;" + addNodes)
+	require.Error(t, err)
+	require.Contains(t, output, "secrets.env is missing; copy ./10.0.0.1")
+}
+
 // The page's certificates pass strict clients, and so do the renewed ones.
 func TestCertificatesPagePassesStrictClients(t *testing.T) {
 	t.Parallel()
@@ -117,7 +130,7 @@ func TestCredentialsRejectBadArguments(t *testing.T) {
 	run := shell(t)
 	for arguments, want := range map[string]string{
 		"": "usage:", "--help": "usage:", "kafka.test iggy.test": "usage:", "--client": "usage:", "--client a b": "usage:",
-		"--client alice": "ca.crt is missing",
+		"--client alice": "ca.crt is missing", "--nodes": "usage:", "--nodes 10.0.0.11": "ca.crt is missing", "--nodes iggy-1": "not an IP address",
 	} {
 		output, err := run("sh credentials.sh " + arguments)
 		require.Error(t, err, arguments)

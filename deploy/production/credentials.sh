@@ -5,19 +5,21 @@
 #   credentials.sh kafka.example.com iggy.example.com kafka-1.example.com kafka-2.example.com
 #   credentials.sh --client alice
 #   credentials.sh --names kafka kafka.default.svc.cluster.local localhost
+#   credentials.sh --nodes 10.0.0.11 10.0.0.12 10.0.0.13
 #
 # The first form is for a single gateway. The second takes the name that all gateways share, the
 # Iggy server's name, and each gateway's own name. The third adds a client certificate from the same
 # CA. The fourth issues one certificate for all of its names, into a directory with the first.
-# It is for Secrets, so it puts no copy of the users or the secret there.
+# It is for Secrets, so it puts no copy of the users or the secret there. The fifth adds the nodes of
+# an Iggy cluster, by their IP addresses, with the root password and the secret that they share.
 # Each host or client gets a directory with its files. Existing files are kept, so run it again
 # to add a gateway, or after you delete a tls.crt or ca.crt to renew it. A renewed CA keeps its key,
 # so the other certificates stay valid. It needs kafka-gateway and openssl.
 set -euf
 case $#:${1-} in
-2:--client | [2-9]:--names | ??:--names) ;;
+2:--client | [2-9]:--names | ??:--names | [2-9]:--nodes) ;;
 0: | 2:* | *:-*)
-	echo "usage: $0 GATEWAY_HOST | SHARED_NAME IGGY_HOST GATEWAY_HOST... | --client USER | --names NAME..." >&2
+	echo "usage: $0 GATEWAY_HOST | SHARED_NAME IGGY_HOST GATEWAY_HOST... | --client USER | --names NAME... | --nodes IP_ADDRESS..." >&2
 	exit 2
 	;;
 esac
@@ -54,9 +56,41 @@ certificate() {
 	mv tls.new "$1/tls.crt"
 }
 
-if [ "$1" = --client ]; then
+need_ca() {
 	[ -s ca.crt ] || { echo "$0: ca.crt is missing; run this in the directory that has the CA" >&2; exit 1; }
+}
+
+# node_secrets creates secrets.env. A node could not join with new secrets, so they are created only for the first.
+node_secrets() {
+	[ ! -s secrets.env ] || return 0
+	for copy in $(find . -mindepth 2 -maxdepth 2 -name secrets.env); do
+		echo "$0: secrets.env is missing; copy $copy into this directory" >&2
+		exit 1
+	done
+	password=$(openssl rand -hex 24)
+	secret=$(openssl rand -hex 32)
+	printf 'IGGY_ROOT_PASSWORD=%s\nIGGY_CLUSTER_AUTH_SHARED_SECRET=%s\n' "$password" "$secret" >secrets.env
+}
+
+if [ "$1" = --client ]; then
+	need_ca
 	certificate "$2" extendedKeyUsage=clientAuth
+	exit
+fi
+if [ "$1" = --nodes ]; then
+	shift
+	for node; do
+		case $node in
+		*[!0-9a-fA-F.:]*) echo "$0: $node is not an IP address; Iggy's nodes know each other by no other name" >&2; exit 2 ;;
+		esac
+	done
+	need_ca
+	node_secrets
+	for node; do
+		certificate "$node" "extendedKeyUsage=serverAuth subjectAltName=IP:$node"
+		cp ca.crt "$node"
+		[ -e "$node/secrets.env" ] || cp secrets.env "$node"
+	done
 	exit
 fi
 form=$1 more=
