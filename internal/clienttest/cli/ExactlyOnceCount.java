@@ -21,7 +21,8 @@ public class ExactlyOnceCount {
         config.put(StreamsConfig.STATESTORE_CACHE_MAX_BYTES_CONFIG, 0); // every update is written
         config.put(StreamsConfig.topicPrefix("max.compaction.lag.ms"), "100");
         for (int i = 2; i < args.length; i++) {
-            config.put(args[i].split("=")[0], args[i].split("=")[1]);
+            String[] setting = args[i].split("=", 2);
+            config.put(setting[0], setting[1]);
         }
         if (!config.containsKey(StreamsConfig.GROUP_PROTOCOL_CONFIG)) {
             config.put(StreamsConfig.consumerPrefix("session.timeout.ms"), 6000);

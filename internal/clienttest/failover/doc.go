@@ -11,5 +11,8 @@
 // The tag clients adds librdkafka and Java. IGGY_TEST_VERSION selects a version of Iggy, and
 // KAFKA_GATEWAY_TEST_BINARY another gateway:
 //
-//	IGGY_SERVER_0_10=... go test -tags stress,clients -v -timeout 2h -run TestStress ./internal/clienttest/failover
+//	IGGY_SERVER_0_10=... go test -tags stress,clients -v -timeout 4h -run TestStress ./internal/clienttest/failover
+//
+// TestStressThreeMachines, TestStressRestartsAfterDeletions and the tests of the Compose file and the chart run the
+// shipped files with a real Iggy 0.10, and need root. The first takes an hour and 20 GB of disk space.
 package failover

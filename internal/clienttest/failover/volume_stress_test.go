@@ -13,6 +13,8 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"golang.org/x/sys/unix"
+
+	"github.com/iggykafka/gateway/internal/test/machinetest"
 )
 
 // TestStressMovedVolume takes the volume of a gateway with storage.sync away under load, and starts
@@ -154,27 +156,16 @@ func (v *volume) detach() {
 }
 
 // fail makes the device lose its write cache, and fail all further writes and flushes.
-func (v *volume) fail() {
-	const shutDown, withoutFlush = 0x8004587d, 2 // XFS_IOC_GOINGDOWN and XFS_FSOP_GOING_FLAGS_NOLOGFLUSH
-	v.control(v.pool, func(fd int) error { return unix.IoctlSetPointerInt(fd, shutDown, withoutFlush) })
-}
+func (v *volume) fail() { machinetest.ShutDown(v.t, v.pool) }
 
 // failWrites shrinks the device to one sector. Flushes still succeed, as they do on a failed device
 // that has no write cache. That is when ext4 confirms syncs that it has lost.
 func (v *volume) failWrites() {
-	v.control(v.must("findmnt", "--noheadings", "--output=SOURCE", "--mountpoint", v.mountPoint), func(fd int) error {
-		status, err := unix.IoctlLoopGetStatus64(fd)
-		if err != nil {
-			return err
-		}
-		status.Sizelimit = 512
-		return unix.IoctlLoopSetStatus64(fd, status)
-	})
-}
-
-func (v *volume) control(path string, ioctl func(fd int) error) {
-	fd, err := unix.Open(path, unix.O_RDONLY|unix.O_CLOEXEC, 0)
+	fd, err := unix.Open(v.must("findmnt", "--noheadings", "--output=SOURCE", "--mountpoint", v.mountPoint), unix.O_RDONLY|unix.O_CLOEXEC, 0)
 	require.NoError(v.t, err)
 	defer unix.Close(fd)
-	require.NoError(v.t, ioctl(fd))
+	status, err := unix.IoctlLoopGetStatus64(fd)
+	require.NoError(v.t, err)
+	status.Sizelimit = 512
+	require.NoError(v.t, unix.IoctlLoopSetStatus64(fd, status))
 }

@@ -90,6 +90,16 @@ func (p *Process) AwaitReady() {
 	}
 }
 
+// Running reports whether the latest run has not exited yet.
+func (p *Process) Running() bool {
+	select {
+	case <-p.exited:
+		return false
+	default:
+		return true
+	}
+}
+
 // Wait waits until the gateway exits. It returns nil for exit code 0.
 func (p *Process) Wait() error {
 	<-p.exited
