@@ -67,7 +67,7 @@ func (t *topic) resize(ctx context.Context, partitions int) error {
 	timedOut := false
 	err := retry(ctx, func() (err error) {
 		if t.partitions == 0 {
-			_, err = t.admin.CreateTopic(ctx, int32(partitions), 1, nil, t.name)
+			_, err = t.admin.CreateTopic(ctx, int32(partitions), -1, nil, t.name)
 		} else {
 			var results kadm.CreatePartitionsResponses
 			results, err = t.admin.UpdatePartitions(ctx, partitions, t.name)
