@@ -140,6 +140,9 @@ func (m mirrors) alterTopic(ctx context.Context, id uuid.UUID, change func(map[s
 		after, err = c.TopicByID(ctx, id)
 		return err
 	})
+	if err == nil && m.store.guardsStarts() && raisesRetention(before.Config, after.Config) {
+		m.store.logs.SecureStarts(ctx, id)
+	}
 	// A promotion may have failed after its first step. Its retry then changes no config, but must still take the
 	// second step. So any request that changes nothing in a batch topic, which every mirror is, counts as such a retry.
 	repeated := after.Config.BatchFormat && maps.Equal(before.Overrides, after.Overrides)

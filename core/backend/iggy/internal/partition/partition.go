@@ -45,6 +45,7 @@ type Partition struct {
 	trimming part.Mutex // held while DeleteRecords moves the log start offset
 	deferred deferredMarkers
 	mirror   mirrorState
+	shown    shownStart
 }
 
 // newPartition builds the parts from the bottom up, and loads their state from the journal. The log and the loss
@@ -71,7 +72,7 @@ func newPartition(env *shared, id backend.Partition, stats *topicStats) *Partiti
 		},
 		RaiseEpoch: func(ctx context.Context) error { return env.raiseEpoch(ctx, id, 0) },
 	}
-	p.deferred.writing, p.mirror.busy = part.NewMutex(), part.NewMutex()
+	p.deferred.writing, p.mirror.busy, p.shown.busy = part.NewMutex(), part.NewMutex(), part.NewMutex()
 	p.deferred.unchecked.Store(1) // an earlier leader may have deferred markers
 	p.log = &stored.Log{
 		Partition: who, Server: env.Server, Barrier: remedy.barrier, StaleReads: caps.StaleReads, LimitedPolls: caps.LimitedPolls,

@@ -119,6 +119,23 @@ func (p *partition) enforce(ctx context.Context, log Log, limits Limits, now int
 	return nil
 }
 
+// Expire moves the start of a log past the messages that were appended before a time in ms since the epoch, without
+// waiting for a round. It reports whether there were any, and sends no request if the log is known to be younger.
+func Expire(ctx context.Context, log Log, before int64) (found bool, _ error) {
+	if oldest, known := log.NotBefore(); known && oldest >= before {
+		return false, nil
+	}
+	bounds, err := log.Bounds(ctx)
+	if err != nil {
+		return false, err
+	}
+	start, _, _, err := firstRetained(ctx, log, bounds, before)
+	if err != nil || start <= bounds.Start {
+		return false, err
+	}
+	return true, log.DeleteBefore(ctx, start)
+}
+
 // firstRetained returns the first offset within bounds that was appended at or after a
 // time, and when that was. found is false if no message is left.
 func firstRetained(ctx context.Context, log Log, bounds backend.Bounds, since int64) (offset, appended int64, found bool, err error) {
