@@ -52,7 +52,7 @@ func TestDamagedPagesAreListedAndAcceptedAtOnce(t *testing.T) {
 	want := backend.Loss{From: 2, To: 6, Unreadable: true, Note: "the other compacted records were not checked"}
 	pending, err := b.store.PendingLoss(t.Context(), p)
 	require.NoError(t, err)
-	require.Equal(t, want, pending)
+	require.Equal(t, want, b.withoutRepairAdvice(pending))
 	accepted, err := b.store.AcceptLoss(t.Context(), p, "test")
 	require.NoError(t, err)
 	require.Equal(t, want, accepted)

@@ -35,7 +35,7 @@ func TestMissingBaseIsReportedWithoutAReader(t *testing.T) {
 		require.Equal(t, "t/0", b.advice("refused"))
 		loss, err := b.store.PendingLoss(t.Context(), p)
 		require.NoError(t, err)
-		require.Equal(t, backend.Loss{From: 0, To: 28, Unreadable: true}, loss)
+		require.Equal(t, backend.Loss{From: 0, To: 28, Unreadable: true}, b.withoutRepairAdvice(loss))
 
 		b.set(p, "segment.bytes", "1048576") // an alter that changes nothing
 		_, err = b.store.AcceptLoss(t.Context(), p, "test")

@@ -2,25 +2,27 @@ package iggy
 
 import (
 	"encoding/binary"
+	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+	"go.uber.org/zap"
 
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/backend/iggy/iggytest"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/journal"
-	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/loss"
 	"github.com/iggykafka/gateway/core/topicconfig"
 )
 
 // damageIndex makes a poll of a message in the first segment of the topic t skip the rest of that segment, which has
-// four messages. rebuild takes the steps of loss.RebuildIndex.
+// four messages. rebuild takes the steps of driver.RepairSteps.
 func (b *box) damageIndex(entry int) (rebuild func()) {
 	real, ok := b.server.(*iggytest.Process)
 	if !ok {
@@ -53,11 +55,19 @@ func (b *box) requireIndexRemedy(p backend.Partition) {
 	b.Helper()
 	pending, err := b.store.PendingLoss(b.Context(), p)
 	require.NoError(b, err)
-	require.Contains(b, pending.Note, loss.RebuildIndex)
+	require.Contains(b, pending.Note, driver.RepairSteps)
 	outages := b.store.Outages()
 	require.Len(b, outages, 1)
 	require.Equal(b, p, outages[0].Partition)
-	require.Equal(b, loss.RebuildIndex, outages[0].Remedy)
+	require.True(b, strings.HasPrefix(outages[0].Remedy, driver.RepairSteps), outages[0].Remedy)
+}
+
+// withoutRepairAdvice returns the preview of a loss as it would be on a server that needs no repair.
+func (b *box) withoutRepairAdvice(l backend.Loss) backend.Loss {
+	if caps := b.store.server.Capabilities(); caps.StartNeedsRepair {
+		l.Note = strings.TrimPrefix(strings.TrimPrefix(l.Note, caps.RepairFirst("accept the loss")), "; ")
+	}
+	return l
 }
 
 func TestDamagedIndexSkipsNoRecord(t *testing.T) {
@@ -124,4 +134,30 @@ func TestDamagedIndexOfABaseSkipsNoRecord(t *testing.T) {
 	b.requireIndexRemedy(p)
 	repair()
 	require.Equal(t, want, b.visible(p))
+}
+
+// A start without the repair script, and some damage to an index, fail a read just as a damaged record does.
+func TestEveryFailedReadAdvisesTheRepairFirst(t *testing.T) {
+	t.Parallel()
+	b, server := newBox010(t, func(c *Config) { c.CacheBytes = 0 })
+	p := b.create("t")
+	for _, value := range []string{"first", "unreadable", "last"} {
+		b.put(p, []byte(value), "k")
+	}
+	server.Corrupt("unreadable")
+	_, _, err := b.read(p, 1, 1)
+	require.ErrorIs(t, err, backend.ErrUnreadable)
+	b.requireIndexRemedy(p)
+	require.Eventually(t, func() bool { return b.advice("unreadable") != "" }, soon, 20*time.Millisecond)
+	findings, err := Inspect(t.Context(), b.cfg, false, zap.NewNop())
+	require.NoError(t, err)
+	require.Contains(t, fmt.Sprint(findings), driver.RepairSteps)
+}
+
+func TestLostStartAdvisesTheRepairFirst(t *testing.T) {
+	t.Parallel()
+	b, _ := newBox010(t)
+	p := b.deleteFirstSegment("record", "3600000")
+	require.NotEmpty(t, b.problems())
+	b.requireIndexRemedy(p)
 }

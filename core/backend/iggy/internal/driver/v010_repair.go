@@ -8,3 +8,16 @@ const RepairAdvice = "run scripts/repair-iggy-0.10.sh before every start of Iggy
 
 // ExitAdvice is for a server that does not respond, and may be one with Capabilities.StartNeedsRepair.
 const ExitAdvice = "if Iggy keeps exiting, " + RepairAdvice
+
+// RepairSteps bring back the intact records that Iggy 0.10.0 fails to read after a start without the script, or because of
+// a damaged index (Apache's pull request 5095). No client can tell those from damaged records.
+const RepairSteps = "the records may be intact, so first stop Iggy, copy its data directory, delete the partition's .index files, " +
+	"and start Iggy with scripts/repair-iggy-0.10.sh, as docs/troubleshooting/recovery.md#failed-reads shows"
+
+// RepairFirst returns the advice for records that the server does not return. lastResort may give them up.
+func (c Capabilities) RepairFirst(lastResort string) string {
+	if !c.StartNeedsRepair {
+		return lastResort
+	}
+	return RepairSteps + "; only if that fails, " + lastResort
+}

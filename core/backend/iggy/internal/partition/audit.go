@@ -313,7 +313,8 @@ func (a *auditor) report(ctx context.Context, missing logstart.Missing) error {
 	if err != nil {
 		return err
 	}
-	a.who.Log.Error("Iggy has lost the first records of a partition: neither the topic's configs nor a Kafka request allowed their deletion; "+missingStart.Remedy,
+	a.who.Log.Error("Iggy has lost the first records of a partition: neither the topic's configs nor a Kafka request allowed their deletion; "+
+		a.env.caps.RepairFirst(missingStart.Remedy),
 		zap.Int64("first", missing.From), zap.Int64("last", missing.To-1))
 	a.advance(func(f *logstart.Facts) { f.Needed = max(f.Needed, missing.To) })
 	return nil

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"strings"
 
 	"go.uber.org/zap"
 
@@ -56,10 +57,16 @@ func (l *Logs) PendingLoss(ctx context.Context, id backend.Partition) (backend.L
 	if err != nil {
 		return backend.Loss{}, err
 	}
+	var lost backend.Loss
 	if found.Empty() {
-		return p.auditor.pending(ctx)
+		lost, err = p.auditor.pending(ctx)
+	} else {
+		lost = p.loss.Preview(ctx, found)
 	}
-	return p.loss.Preview(ctx, found), nil
+	if lost.Unreadable && l.env.caps.StartNeedsRepair {
+		lost.Note = strings.TrimSuffix(l.env.caps.RepairFirst("accept the loss")+"; "+lost.Note, "; ")
+	}
+	return lost, err
 }
 
 // AcceptLoss implements backend.LossRecovery. It polls the log, so records that have come back
@@ -143,7 +150,7 @@ func (p *Partition) findHole(ctx context.Context) (found loss.Finding, _ error) 
 	err := p.checkHoles(ctx, true)
 	// To is 0 until checkHoles has found a hole's Kafka offsets. Without those, the hole cannot be presented.
 	if h, ok := p.hidden.Holes.First(func(h bounds.Hole) bool { return !h.Accepted && h.To > 0 }); ok {
-		found = p.loss.FindingOf(h)
+		found = loss.OfHole(h)
 	}
 	return found, err
 }
@@ -195,10 +202,7 @@ func (p *Partition) checkHoles(ctx context.Context, thorough bool) error {
 }
 
 func (p *Partition) warnOfHole(h bounds.Hole) {
-	remedy := "repair its disk, or give the records up with `kafka-gateway topics accept-loss`"
-	if p.log.Misindexed(h) {
-		remedy = loss.RebuildIndex
-	}
+	remedy := p.env.caps.RepairFirst("repair its disk, or give the records up with `kafka-gateway topics accept-loss`")
 	p.Log.Warn("consumers wait before records that Iggy cannot read; "+remedy, zap.String("offsets", h.Offsets()))
 }
 

@@ -42,11 +42,11 @@ var undeleted = map[cleaner.Problem]problem.Cause{
 func (l *Logs) Outages() (outages []problem.Outage) {
 	for p := range l.all() {
 		if found := p.loss.KnownLoss(); found.Cause != "" {
-			outages = append(outages, problem.Outage{Cause: causeOf(found), Partition: p.ID})
+			outages = append(outages, problem.Outage{Cause: l.causeOf(found), Partition: p.ID})
 		}
 		status := p.Cleanup()
 		if status.Missing.Any() {
-			outages = append(outages, problem.Outage{Cause: missingStart, Partition: p.ID})
+			outages = append(outages, problem.Outage{Cause: l.repairFirst(missingStart), Partition: p.ID})
 		}
 		if cause, ok := undeleted[cleaner.Problem(status.Problem)]; ok {
 			outages = append(outages, problem.Outage{Cause: cause, Partition: p.ID})
@@ -61,13 +61,16 @@ func (l *Logs) Outages() (outages []problem.Outage) {
 	return outages
 }
 
-func causeOf(found loss.Finding) problem.Cause {
+// repairFirst returns a cause whose remedy begins with the steps that give no record up.
+func (l *Logs) repairFirst(c problem.Cause) problem.Cause {
+	c.Remedy = l.env.caps.RepairFirst(c.Remedy)
+	return c
+}
+
+func (l *Logs) causeOf(found loss.Finding) problem.Cause {
 	c := problem.Cause{
 		Kind: problem.UnreadableRecords, Message: "consumers wait before records that cannot be read",
 		Remedy: "restore Iggy's files, or give the records up with topics accept-loss",
-	}
-	if found.Misindexed {
-		c.Message, c.Remedy = "consumers wait before records that Iggy skips because of a damaged index", loss.RebuildIndex
 	}
 	switch {
 	case found.Refused && found.Cause == loss.Hole:
@@ -75,5 +78,8 @@ func causeOf(found loss.Finding) problem.Cause {
 	case found.Refused:
 		c.Kind, c.Message = problem.LostRecords, fmt.Sprint("is not served: KAFKA_STORAGE_ERROR, because ", found.Cause)
 	}
-	return c
+	if found.Cause == loss.Truncated || found.Cause == loss.TruncatedAfterBase {
+		return c // the log is shorter, and not unreadable
+	}
+	return l.repairFirst(c)
 }

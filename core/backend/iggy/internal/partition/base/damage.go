@@ -41,9 +41,6 @@ func (d Damage) Offsets() backend.Loss {
 	return backend.Loss{From: max(p.First, d.from), To: min(p.Next, d.view.cut), Unreadable: true}
 }
 
-// Misindexed reports whether the server skips the page, as it does if the index of its segment is damaged.
-func (d Damage) Misindexed() bool { return d.view.misindexed.Load() }
-
 // needed reports whether the page has an offset that consumers can ask for.
 func (d Damage) needed() bool {
 	offsets := d.Offsets()

@@ -55,8 +55,6 @@ type opened struct {
 	at    driver.Topic
 	// damaged is the last page that could not be read. It is cleared when a read of that page succeeds.
 	damaged atomic.Pointer[page]
-	// misindexed is true if the server has returned a later page in place of that one.
-	misindexed atomic.Bool
 }
 
 // topic returns where a base is in Iggy.
@@ -220,7 +218,6 @@ func (o *opened) readPages(ctx context.Context, first, count int, visit func(Ent
 		return false, err
 	case count == 1:
 		o.damaged.Store(&o.Pages[first])
-		o.misindexed.Store(len(polled.Messages) > 0 && message.PositionOf(&polled.Messages[0]) > message.Position(first))
 		return false, driver.FailedRead(o.at, 0)
 	}
 	return o.readEach(ctx, first, count, visit) // so that the pages before the damaged one are still served

@@ -31,8 +31,6 @@ type Finding struct {
 	backend.Loss
 	// Refused is true if the partition takes no writes. Unless the cause is Hole, it serves no reads either.
 	Refused bool
-	// Misindexed is true if the unreadable records are intact, and the server only skips them because of a damaged index.
-	Misindexed bool
 
 	// The other fields say what accepting the loss changes, and show whether the finding is still current.
 
@@ -43,18 +41,6 @@ type Finding struct {
 	NextBase     rewrite.Base   // replaces the base of that state
 
 	detail error
-}
-
-// RebuildIndex is the remedy for a Finding that is Misindexed.
-const RebuildIndex = "stop Iggy, delete the partition's .index files, and start Iggy, which rebuilds them and loses nothing; see docs/troubleshooting/recovery.md#damaged-index"
-
-// WithIndexDamage returns f marked as Misindexed if damaged is true, with a note that keeps operators from giving its
-// records up.
-func (f Finding) WithIndexDamage(damaged bool) Finding {
-	if damaged {
-		f.Misindexed, f.Note = true, "only an index is damaged, so instead of accepting the loss, "+RebuildIndex
-	}
-	return f
 }
 
 // OfHole returns the finding of a pending hole.

@@ -26,19 +26,14 @@ func (l *LossHandler) KnownLoss() loss.Finding {
 		return refusal.Finding
 	}
 	if unaccepted := l.Hidden.Holes.Pending(); len(unaccepted) > 0 {
-		finding := l.FindingOf(unaccepted[0])
+		finding := loss.OfHole(unaccepted[0])
 		finding.Refused = l.holeStopsWrites(snapshot)
 		return finding
 	}
 	if page, damaged := l.DamagedPage(); damaged {
-		return loss.Finding{Cause: loss.DamagedPage, Loss: page.Offsets()}.WithIndexDamage(page.Misindexed())
+		return loss.Finding{Cause: loss.DamagedPage, Loss: page.Offsets()}
 	}
 	return loss.Finding{}
-}
-
-// FindingOf returns the finding of a pending hole.
-func (l *LossHandler) FindingOf(h bounds.Hole) loss.Finding {
-	return loss.OfHole(h).WithIndexDamage(l.IggyLog.Misindexed(h))
 }
 
 // holeStopsWrites reports whether a partition with a hole takes no writes. That is so if the hole hides the log's end. It
@@ -67,5 +62,5 @@ func (l *LossHandler) FindDamagedPages(ctx context.Context) (loss.Finding, error
 		return loss.Finding{}, err
 	}
 	lostOffsets.Note = "the other compacted records were not checked"
-	return loss.Finding{Cause: loss.DamagedPage, Loss: lostOffsets, Compaction: compaction}.WithIndexDamage(page.Misindexed()), err
+	return loss.Finding{Cause: loss.DamagedPage, Loss: lostOffsets, Compaction: compaction}, err
 }

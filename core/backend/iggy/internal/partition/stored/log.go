@@ -90,9 +90,8 @@ type Log struct {
 	// FailedReads counts the cases in which the server omits messages without an error.
 	FailedReads *FailedReads
 
-	denied    atomic.Bool                      // a rejected poll has been logged, and no poll has succeeded since
-	skippedAt atomic.Pointer[message.Position] // where the server has last skipped stored messages; see v010_index.go
-	examined  atomic.Uint64                    // the connection after which the log was last examined; see v010_crash.go
+	denied   atomic.Bool   // a rejected poll has been logged, and no poll has succeeded since
+	examined atomic.Uint64 // the connection after which the log was last examined; see v010_crash.go
 }
 
 // PollAt polls count messages from a position on.

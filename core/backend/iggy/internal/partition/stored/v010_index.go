@@ -6,7 +6,6 @@ import (
 	iggcon "github.com/apache/iggy/foreign/go/contracts"
 
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/driver"
-	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/bounds"
 	"github.com/iggykafka/gateway/core/backend/iggy/message"
 )
 
@@ -40,7 +39,6 @@ func (l *Log) rejectGaps(ctx context.Context, at message.Position, polled driver
 	if err != nil {
 		return driver.Polled{}, err
 	}
-	l.skippedAt.Store(new(max(at, l.knownStart())))
 	if !failureExpected(ctx) {
 		l.FailedReads.Record(l.Partition.IggyTopic, l.Partition.Index)
 	}
@@ -68,10 +66,4 @@ func (l *Log) beginsLate(ctx context.Context, at, got message.Position) (bool, e
 		}
 	}
 	return false, nil
-}
-
-// Misindexed reports whether the server has last answered a poll within a hole with later messages.
-func (l *Log) Misindexed(h bounds.Hole) bool {
-	at := l.skippedAt.Load()
-	return at != nil && h.First <= *at && *at < h.Next
 }
