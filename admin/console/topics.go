@@ -15,6 +15,7 @@ import (
 	"github.com/iggykafka/gateway/admin/internal/viewer"
 	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/topicconfig"
+	"github.com/iggykafka/gateway/internal/health/problem"
 	"github.com/iggykafka/gateway/internal/topics/traffic"
 )
 
@@ -26,7 +27,25 @@ type topicPages struct {
 	deployment deployment
 	subjects   subjectLinks
 	menu       actionMenu
-	showsNames func() bool // of clients
+	showsNames func() bool    // of clients
+	problems   problem.Lister // may be nil
+}
+
+// refusals returns, by topic, why the storage refuses partitions of this gateway. It reports their size as 0.
+func (tp topicPages) refusals(ctx context.Context) map[string]string {
+	if tp.problems == nil || !mayDescribeCluster(ctx) {
+		return nil
+	}
+	causes := map[string]string{}
+	for _, found := range tp.problems.Problems(ctx) {
+		if found.Kind != problem.RefusedByStorage {
+			continue
+		}
+		for _, p := range found.Partitions {
+			causes[p.Topic] = found.Message
+		}
+	}
+	return causes
 }
 
 type topicsPage struct {
@@ -41,8 +60,9 @@ type topicsPage struct {
 
 type topicRow struct {
 	*backend.Topic
-	Bytes int64   // −1 if the topic was just deleted, or the user may not see sizes
-	Share float64 // of the largest topic on the page
+	Bytes   int64   // −1 if the topic was just deleted or has a Refusal, or the user may not see sizes
+	Refusal string  // why a partition is not served, if the storage refuses one
+	Share   float64 // of the largest topic on the page
 	traffic.Rates
 	// hideConfig is set if the user may not see the topic's configs, not even by their order.
 	hideConfig bool
@@ -89,9 +109,12 @@ func (tp topicPages) list(ctx context.Context, r *http.Request) (any, error) {
 	}
 	p := topicsPage{Name: strings.TrimSpace(r.URL.Query().Get("name")), All: len(all), Actions: tp.menu.links(ctx, "topics", "")}
 	var found []*topicRow
+	refusals := tp.refusals(ctx)
 	for i := range all {
 		if contains(all[i].Name, p.Name) {
-			found = append(found, &topicRow{Topic: &all[i], hideConfig: !viewer.May(ctx, describeConfigs, viewer.Topic(all[i].Name))})
+			found = append(found, &topicRow{
+				Topic: &all[i], Refusal: refusals[all[i].Name], hideConfig: !viewer.May(ctx, describeConfigs, viewer.Topic(all[i].Name)),
+			})
 		}
 	}
 	if report := tp.deployment.askTraffic(ctx, uuid.Nil)(); report != nil {
@@ -111,7 +134,7 @@ func (tp topicPages) list(ctx context.Context, r *http.Request) (any, error) {
 
 func (tp topicPages) loadSize(ctx context.Context, t *topicRow) error {
 	sizes, err := tp.store.Sizes(ctx, t.ID)
-	if gone(err) || !mayDescribeCluster(ctx) {
+	if gone(err) || !mayDescribeCluster(ctx) || t.Refusal != "" {
 		t.Bytes = -1
 		return nil
 	}
@@ -173,7 +196,9 @@ type topicPage struct {
 	IggyStream, IggyTopic string // empty with other backends
 	Partitions            int32
 	Bytes                 int64
-	Records               int64 // offsets between start and end, of the partitions shown
+	Records               int64  // offsets between start and end, of the partitions shown
+	Incomplete            bool   // Records lacks a partition that is unavailable
+	Refusal               string // see topicRow
 	Compacted             bool
 	Rows                  []partitionRow
 	Sort                  sorting
@@ -244,6 +269,10 @@ func (tp topicPages) topic(ctx context.Context, r *http.Request) (any, error) {
 			p.Bytes += sizes[i]
 		}
 	}
+	p.Refusal = tp.refusals(ctx)[t.Name]
+	if p.Refusal != "" {
+		p.Bytes = -1
+	}
 	p.Sort = partitionColumns.requested(r, sortable{page: "page", section: "partitions", initial: "partition"})
 	p.Pager = paged(r, "partitions", "page", len(rows), longPageSize)
 	e := newEnds(tp.store, false)
@@ -257,6 +286,7 @@ func (tp topicPages) topic(ctx context.Context, r *http.Request) (any, error) {
 	for _, row := range p.Rows {
 		shown = append(shown, backend.Partition{Topic: t.ID, Index: row.Index})
 		p.Records += row.End - row.Start
+		p.Incomplete = p.Incomplete || row.Unreachable
 	}
 	setShares(len(p.Rows), func(i int) (int64, *float64) { return p.Rows[i].Bytes, &p.Rows[i].Share })
 	p.topicGroups, err = tp.groupsOf(ctx, e, t, shown)

@@ -87,6 +87,18 @@ func TestOverviewShowsProblems(t *testing.T) {
 	})
 }
 
+func TestTopicPagesNameARefusedPartition(t *testing.T) {
+	t.Parallel()
+	s, store := demoSources(t), demoData(t)
+	store.problems = []problem.Problem{{
+		Cause:      problem.Cause{Kind: problem.RefusedByStorage, Message: "is not served"},
+		Partitions: []problem.Partition{{Topic: "orders", Index: 3}},
+	}}
+	s.Store = store
+	require.Regexp(t, `orders A partition is not served \d+ unknown`, words(pageOf(t, s, "/console/topics")))
+	require.Regexp(t, `A partition of this topic is not served.* unknown stored`, words(pageOf(t, s, "/console/topic?name=orders")))
+}
+
 func TestOverviewDuringARollingUpgrade(t *testing.T) {
 	t.Parallel()
 	s, store := demoSources(t), demoData(t)
