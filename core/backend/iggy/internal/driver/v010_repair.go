@@ -10,9 +10,10 @@ const RepairAdvice = "run scripts/repair-iggy-0.10.sh before every start of Iggy
 const ExitAdvice = "if Iggy keeps exiting, " + RepairAdvice
 
 // RepairSteps bring back the intact records that Iggy 0.10.0 fails to read after a start without the script, or because of
-// a damaged index (Apache's pull request 5095). No client can tell those from damaged records.
-const RepairSteps = "the records may be intact, so first stop Iggy, copy its data directory, delete the partition's .index files, " +
-	"and start Iggy with scripts/repair-iggy-0.10.sh, as docs/troubleshooting/recovery.md#failed-reads shows"
+// a damaged index (Apache's pull request 5095). No client can tell those from damaged records, with which the restart
+// can make Iggy refuse the whole partition. That is why the readable records are saved first.
+const RepairSteps = "the records may be intact, so first save the partition's other records, stop Iggy, copy its data directory, " +
+	"delete the partition's .index files, and start Iggy with scripts/repair-iggy-0.10.sh, as docs/troubleshooting/recovery.md#failed-reads shows"
 
 // RepairFirst returns the advice for records that the server does not return. lastResort may give them up.
 func (c Capabilities) RepairFirst(lastResort string) string {
