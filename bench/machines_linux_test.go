@@ -45,7 +45,7 @@ func BenchmarkThreeMachines(b *testing.B) {
 
 func measureGateways(w writers, site *machinetest.Site) {
 	caughtUp := func() {
-		site.Await("cluster", "can-restart")
+		site.AwaitCaughtUp()
 		site.Await("cluster", "health")
 	}
 	hosts := site.Hosts

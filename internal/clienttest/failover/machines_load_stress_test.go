@@ -52,7 +52,7 @@ func (s site) startLoad(streams []string) *load {
 	l.writing, l.stop = context.WithCancel(s.t.Context())
 	s.t.Cleanup(l.writers.Wait)
 	s.createTopic("bulk", bulkPartitions, "segment.bytes=1048576", fmt.Sprint("retention.ms=", bulkRetention.Milliseconds()))
-	s.Await("cluster", "can-restart") // on a busy machine, Iggy needs minutes to open that many partitions
+	s.AwaitCaughtUp() // on a busy machine, Iggy needs minutes to open that many partitions
 	s.createTopic("words", 3)
 	s.createTopic("counts", 3)
 	l.table = s.createTable()

@@ -91,7 +91,7 @@ func (m machines) inject(name string) {
 	m.random.Shuffle(len(hosts), func(i, j int) { hosts[i], hosts[j] = hosts[j], hosts[i] })
 	m.t.Logf("%s %s, on %s", time.Now().Format(time.TimeOnly), name, hosts[0].Name)
 	machineFaults[name](m, hosts)
-	m.Await("cluster", "can-restart")
+	m.AwaitCaughtUp()
 	m.load.awaitProgress()
 	for _, h := range hosts {
 		require.True(m.t, h.Iggy.Running(), "Iggy has exited on %s", h.Name)

@@ -52,7 +52,7 @@ func StartCluster(n *Network, programs Programs) *Site {
 	for i, h := range s.Hosts {
 		s.startGateway(h, "cluster.yaml", "--node_id", strconv.Itoa(i+1), "--advertise", h.Name)
 	}
-	s.Await("cluster", "can-restart")
+	s.AwaitCaughtUp()
 	return s
 }
 
@@ -82,14 +82,18 @@ func (s *Site) startGateway(h *Host, config string, flags ...string) {
 	s.Brokers = append(s.Brokers, h.Name+":9093")
 }
 
-// Command runs a command of the gateway as the user admin, and returns its output.
-func (s *Site) Command(args ...string) (string, error) { return s.command(s.Brokers, args...) }
+// AwaitCaughtUp waits until a node may be restarted. Iggy sends an empty node only a few partitions at a time.
+func (s *Site) AwaitCaughtUp() {
+	s.t.Helper()
+	output, err := s.command(s.Brokers, "cluster", "can-restart", "--wait", "--timeout=20m")
+	require.NoError(s.t, err, output)
+}
 
 // Await repeats a command until it succeeds.
 func (s *Site) Await(args ...string) {
 	s.t.Helper()
 	require.EventuallyWithT(s.t, func(t *assert.CollectT) {
-		output, err := s.Command(args...)
+		output, err := s.command(s.Brokers, args...)
 		require.NoError(t, err, "%v: %s", args, output)
 	}, Timeout, time.Second)
 }
