@@ -81,6 +81,23 @@ func TestLostSegmentIsServedAgain(t *testing.T) {
 	require.Equal(t, []int64{0, 1, 2, 3}, b.visible(p))
 }
 
+// If the only entry of the first index is damaged, the log seems to start later until the index is rebuilt.
+func TestFirstSegmentThatAppearsInATopicWithoutLimitsIsServed(t *testing.T) {
+	t.Parallel()
+	b, server := newBox010(t)
+	p := b.deleteFirstSegment("record", "-1")
+	b.close()
+	b.cfg.InternalStream += "-new" // this deployment has never seen the segment
+	b.open()
+	b.guardStarts()
+	require.EqualValues(t, 2, b.start(p))
+	require.NoError(t, server.LinkBack(b.cfg.Stream, "t", 0))
+	b.reopen()
+	require.Zero(t, b.polledStart(p))
+	require.Equal(t, []int64{0, 1, 2, 3}, b.visible(p))
+	require.Empty(t, b.problems())
+}
+
 // guardStarts makes the store secure the starts that it shows, although it runs no rounds of retention.
 func (b *box) guardStarts() { b.store.opts.skipCleanup = false }
 

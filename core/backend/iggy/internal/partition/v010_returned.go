@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/catalog"
+	"github.com/iggykafka/gateway/core/backend/iggy/internal/logstart"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/partition/stored"
 	"github.com/iggykafka/gateway/core/backend/iggy/internal/rewrite"
 	"github.com/iggykafka/gateway/core/backend/iggy/message"
@@ -18,13 +19,17 @@ type returnedSegments struct {
 	log *stored.Log
 }
 
-// DeletedBefore keeps the highest start that the audit has seen, unless a loss before it is reported. A single server's
-// start thus stays even if the topic's limits have been raised since the deletion.
+// DeletedBefore keeps the highest start that the audit has seen, if the topic has limits and no loss before it is
+// reported. A single server's start thus stays even if the limits have been raised since the deletion.
 //
 // On a cluster, another node may have records whose loss has passed for retention. So there, the start stays only if
 // the messages before it have expired.
 func (r returnedSegments) DeletedBefore(ctx context.Context, firstStored message.Position) (message.Position, error) {
-	start := r.audits.Get().Position
+	audit := r.audits.Get()
+	if audit.Limits == (logstart.Limits{}) { // Iggy deletes nothing, so a damaged index may have hidden the messages
+		return firstStored, nil
+	}
+	start := audit.Position
 	if s := r.bounds.Snapshot(); !s.StartAt.IsZero() {
 		start = max(start, s.Start)
 	}
