@@ -220,6 +220,31 @@ func TestSnapshotThatReusesOffsetsIsRefused(t *testing.T) {
 	}
 }
 
+func TestOffsetsReusedBeforeTheFirstPollAreRefused(t *testing.T) {
+	t.Parallel()
+	for _, written := range [][]string{{"1"}, {"1", "2"}, {"1", "2", "3"}, {"1", "2", "3", "4"}} {
+		t.Run(fmt.Sprint(len(written), " messages"), func(t *testing.T) {
+			t.Parallel()
+			server := iggytest.StandIn(t, iggytest.At(iggytest.V010))
+			n := newCrashable(t, server, "a", "b", "x", "y", "z")
+			n.await(2, "x", "y", "z")
+			n.close()
+			require.NoError(t, server.Lose(n.cfg.Stream, "t", 0, 3))
+			n.write(written...)
+			for range 2 { // the second time, the new messages must not pass for restored ones
+				n.reopen()
+				_, _, err := n.read(n.p, 2, 1<<20)
+				require.ErrorIs(t, err, backend.ErrStorage)
+				require.Zero(t, n.store.logs.Outlived())
+			}
+			lost, err := n.store.AcceptLoss(t.Context(), n.p, "operator")
+			require.NoError(t, err)
+			require.Equal(t, backend.Loss{From: 2, To: 5, Next: int64(2 + len(written)), MaySkip: true}, lost)
+			n.await(2, written...)
+		})
+	}
+}
+
 func TestTransactionKeepsItsOutcomeAfterACrash(t *testing.T) {
 	t.Parallel()
 	iggytest.EachAt(t, iggytest.V010, func(t *testing.T, start iggytest.Start) {

@@ -115,6 +115,13 @@ func (c *Clock) ServerTimeBefore(ctx context.Context, moment time.Time) uint64 {
 	return c.before(moment)
 }
 
+// ServerTimeAfter returns an append time in µs that the server's clock had not reached at a moment, by the best
+// estimate that there is.
+func (c *Clock) ServerTimeAfter(ctx context.Context, moment time.Time) uint64 {
+	c.Confirm(ctx)
+	return c.before(moment.Add(2 * negligible)) // this turns the margin around
+}
+
 // Precedes reports whether an append time in µs certainly lies before a moment. It sends no request.
 func (c *Clock) Precedes(appended uint64, moment time.Time) bool {
 	return !moment.IsZero() && c.Reliable() && appended < c.before(moment)

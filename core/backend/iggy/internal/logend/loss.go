@@ -1,6 +1,7 @@
 package logend
 
 import (
+	"cmp"
 	"time"
 
 	"github.com/iggykafka/gateway/core/backend/iggy/message"
@@ -60,12 +61,11 @@ func (m *Machine) ObserveMessages(truncations int, first, last Landmark, leading
 	}
 }
 
+// Latest returns the latest message that this gateway or the lineage knows, if any.
+func (m *Machine) Latest() Landmark { return cmp.Or(m.latest, m.Lineage.Last) }
+
 // KeepLatest adds the latest message to the lineage.
-func (m *Machine) KeepLatest() {
-	if m.latest.Known() {
-		m.Lineage.Last = m.latest
-	}
-}
+func (m *Machine) KeepLatest() { m.Lineage.Last = m.Latest() }
 
 // RecordLoss notes in the lineage that the messages from a position on are lost. It returns the first lost position,
 // which is lower if an earlier loss began before this one. noticed becomes Lineage.NoticedAt.

@@ -30,6 +30,7 @@
 //	[Poll]            from a response that looks unfamiliar     Truncated
 //	[ReusedPosition]  from a send that got a used position      Truncated
 //	[Recreation]      from the driver's error                   Truncated
+//	[Survivors]       before a log outlives a loss              an earlier start of that loss
 //	[Shortfall]       before a truncation is accepted           the padding that limits it
 //	[BaseFacts]       before a rewritten partition is used      UnusableBase, DeletedBeforeCopy, TruncatedAfterBase
 //	[Journal]         by doctor, which has no partition         Truncated, UnusableBase

@@ -22,6 +22,9 @@ import (
 // loss, it acts only once.
 func (l *LossHandler) Examine(ctx context.Context, response loss.Facts) error {
 	verdict, err := l.diagnoser.diagnose(ctx, response)
+	if err == nil && verdict.Step == loss.ReportLoss && l.OutlivesCrash() {
+		verdict, err = l.examineSurvivors(ctx, verdict)
+	}
 	switch {
 	case err != nil || verdict.Step == loss.NothingLost:
 		return err

@@ -26,6 +26,19 @@ func (l *LossHandler) OutlivesCrash() bool {
 	return l.IggyLog.KeepsOffsets() && !l.Format.IsBatchFormat() && l.Hidden.Base() == (rewrite.Base{})
 }
 
+// examineSurvivors extends a new loss to the messages that have taken lost positions before the gateway noticed it.
+func (l *LossHandler) examineSurvivors(ctx context.Context, verdict loss.Verdict) (loss.Verdict, error) {
+	before, known := verdict.Shortfall.BeforeRequest, l.Bounds.Snapshot()
+	if before.Lineage.Lost {
+		return verdict, nil
+	}
+	survivors := loss.Survivors{Shortfall: verdict.Shortfall, Last: known.Latest()}
+	if !known.EndAt.IsZero() && known.End >= before.Floor {
+		survivors.CompleteBy = l.IggyLog.Clock.ServerTimeAfter(ctx, known.EndAt)
+	}
+	return l.diagnoser.diagnose(ctx, survivors)
+}
+
 // fitsCrash reports whether a log has only lost its last messages, and no other message has taken a lost position.
 func fitsCrash(s loss.Shortfall) bool {
 	known := s.BeforeRequest.Lineage

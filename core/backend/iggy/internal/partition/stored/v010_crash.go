@@ -16,7 +16,7 @@ import (
 // (logend.Dropped), which no end shows once a native client has written again.
 //
 // Both happen only at a start of the server. So the log is examined once after each new connection, which takes at most
-// two polls if it is sound.
+// three polls if it is sound.
 
 // KeepsOffsets reports whether the log can lose messages in a crash, but never reuses their positions.
 func (l *Log) KeepsOffsets() bool {
@@ -63,14 +63,35 @@ func (l *Log) examineRestart(ctx context.Context, before logend.PollStart, polle
 	dropped := before.Lineage.Dropped
 	// Unless the log has had a message since its last loss, the position before the floor is known to have none.
 	hadMessage := before.Floor > max(dropped.To, dropped.Resumed)
-	if !hadMessage || skipped.End <= before.Floor || before.Lineage.Lost || !l.Loss.OutlivesCrash() {
+	if !hadMessage || before.Lineage.Lost || !l.Loss.OutlivesCrash() {
 		return nil
+	}
+	if err := l.examineLatest(ctx, before, skipped.End); err != nil || skipped.End <= before.Floor {
+		return err
 	}
 	kept, err := l.endBefore(ctx, before.Floor, before.Floor)
 	if err != nil || kept == before.Floor || kept == 0 && !l.lostAll(ctx, before) {
 		return err
 	}
 	return l.Loss.Examine(ctx, loss.Poll{BeforeRequest: before, End: kept})
+}
+
+// examineLatest checks that no other message has the position of the latest known one, in a log that ends at end. That
+// happens if the server has returned to a snapshot, and native clients have refilled the log.
+func (l *Log) examineLatest(ctx context.Context, before logend.PollStart, end message.Position) error {
+	known := l.Bounds.Snapshot()
+	latest := known.Latest()
+	if !latest.Known() || latest.Position >= end {
+		return nil
+	}
+	present, err := l.firstFrom(ctx, latest.Position)
+	switch {
+	case Failed(err): // readers wait there
+		return nil
+	case !present.Known() || present.Position != latest.Position || latest.Is(present):
+		return err
+	}
+	return l.Loss.Examine(ctx, loss.ReusedPosition{BeforeRequest: before, First: latest.Position, End: end})
 }
 
 // findSkipped compares the end that a response reports with the end of the stored messages.
@@ -107,14 +128,14 @@ func (l *Log) endBefore(ctx context.Context, limit, known message.Position) (mes
 		if len(guesses) > 0 {
 			at, guesses = min(max(guesses[0], low), high-1), guesses[1:]
 		}
-		next, found, err := l.firstFrom(ctx, at)
+		next, err := l.firstFrom(ctx, at)
 		switch {
 		case Failed(err):
 			low = at + 1
 		case err != nil:
 			return 0, err
-		case found && next < limit:
-			low = next + 1
+		case next.Known() && next.Position < limit:
+			low = next.Position + 1
 		default:
 			high = at
 		}
@@ -122,30 +143,30 @@ func (l *Log) endBefore(ctx context.Context, limit, known message.Position) (mes
 	return low, nil
 }
 
-// firstFrom returns the position of the first message from at on. The poll does not affect the bounds.
-func (l *Log) firstFrom(ctx context.Context, at message.Position) (_ message.Position, found bool, _ error) {
+// firstFrom returns the first message from at on, if there is one. The poll does not affect the bounds.
+func (l *Log) firstFrom(ctx context.Context, at message.Position) (logend.Landmark, error) {
 	polled, err := l.Peek(ctx, iggcon.OffsetPollingStrategy(uint64(at)), 1) // #nosec G115 -- not negative
 	defer polled.Release()
 	if len(polled.Messages) == 0 {
-		return 0, false, err
+		return logend.Landmark{}, err
 	}
-	return message.PositionOf(&polled.Messages[0]), true, nil
+	return logend.LandmarkOf(&polled.Messages[0]), nil
 }
 
 // examineResumption is called for a log that has grown to end since an open loss. If a message has taken a lost
 // position, the server has not crashed, but has returned to a snapshot.
 func (l *Log) examineResumption(ctx context.Context, before logend.PollStart, end message.Position) error {
 	dropped := before.Lineage.Dropped
-	first, found, err := l.firstFrom(ctx, dropped.From)
+	first, err := l.firstFrom(ctx, dropped.From)
 	switch {
 	case Failed(err): // readers wait there, and the next poll tries again
 		return nil
-	case !found:
+	case !first.Known():
 		return err
-	case first < dropped.To:
-		return l.Loss.Examine(ctx, loss.ReusedPosition{BeforeRequest: before, First: dropped.From, End: max(end, first+1)})
+	case first.Position < dropped.To:
+		return l.Loss.Examine(ctx, loss.ReusedPosition{BeforeRequest: before, First: dropped.From, End: max(end, first.Position+1)})
 	}
-	l.Bounds.Resume(dropped, first)
+	l.Bounds.Resume(dropped, first.Position)
 	return nil
 }
 
