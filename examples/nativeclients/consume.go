@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"log"
@@ -11,8 +12,11 @@ import (
 	"github.com/iggykafka/gateway/core/backend/iggy/message"
 )
 
+var errUnknownOutcome = errors.New("its marker may be lost, so only a Kafka consumer with read_committed can tell whether it has committed")
+
 // consume prints the committed records that a consumer has not read yet, and returns at the end of the topic.
 // A record that follows the start of an open transaction is printed again by the next call.
+// It fails with errUnknownOutcome where Iggy may have lost the marker of a transaction.
 func consume(ctx context.Context, t topic, name string, out io.Writer) error {
 	id, err := iggcon.NewIdentifier(name)
 	if err != nil {
@@ -38,6 +42,9 @@ func consumePartition(ctx context.Context, t topic, consumer iggcon.Consumer, pa
 			return err
 		}
 		for _, m := range polled.Messages {
+			if open.mayLackMarker(m, next) {
+				return fmt.Errorf("a transaction is open in the offsets from %d to %d: %w", open.firstOffset(next), m.Header.Offset-1, errUnknownOutcome)
+			}
 			if err := printRecords(out, open.add(m)); err != nil {
 				return err
 			}
@@ -53,6 +60,24 @@ func consumePartition(ctx context.Context, t topic, consumer iggcon.Consumer, pa
 
 // openTransactions holds the messages of a partition's open transactions, by producer ID.
 type openTransactions map[int64][]message.Message
+
+// mayLackMarker reports whether the marker of an open transaction may be missing before m, in which case the producer's
+// next marker would decide it. next is the offset after the previous message.
+//
+// A crash of Iggy leaves a gap in the offsets. A restored snapshot does not, but a transaction's records share one epoch.
+func (open openTransactions) mayLackMarker(m message.Message, next uint64) bool {
+	if m.Header.Offset > next {
+		return len(open) > 0
+	}
+	batch, transactional := message.Transactional(&m)
+	records := open[batch.ProducerID]
+	if !transactional || len(records) == 0 {
+		return false
+	}
+	first, _ := message.Transactional(&records[0])
+	_, isMarker := batch.Marker() // a marker may raise the epoch
+	return !isMarker && batch.ProducerEpoch > first.ProducerEpoch
+}
 
 // add takes the partition's next message, and returns the messages that are committed because of it.
 func (open openTransactions) add(m message.Message) []message.Message {

@@ -122,15 +122,29 @@ func TestPositionsFollowTheLastProcessedMessage(t *testing.T) {
 	require.Error(t, run(ctx, s.url, strings.Fields("positions kafka orders mistyped orders"), nil, t.Output()))
 }
 
-func TestAbortedRecordsAreDropped(t *testing.T) {
-	// These are the user headers of producer 7, as the package comment of message describes them.
-	at := func(offset uint64, label string) message.Message {
-		header := func(key, value string) string {
-			return "\x02" + string(rune(len(key))) + "\x00\x00\x00" + key + "\x01" + string(rune(len(value))) + "\x00\x00\x00" + value
-		}
-		headers := header("kafka.v", "\x01") + header("kafka.txn", label) + header("kafka.producer", "\x07"+strings.Repeat("\x00", 9))
-		return message.Message{Header: iggcon.MessageHeader{Offset: offset}, Payload: make([]byte, 4), UserHeaders: []byte(headers)}
+// inEpoch returns a message with the user headers of producer 7, as the package comment of message describes them.
+func inEpoch(epoch byte, offset uint64, label string) message.Message {
+	header := func(key, value string) string {
+		return "\x02" + string(rune(len(key))) + "\x00\x00\x00" + key + "\x01" + string(rune(len(value))) + "\x00\x00\x00" + value
 	}
+	producer := []byte{7, 0, 0, 0, 0, 0, 0, 0, epoch, 0}
+	headers := header("kafka.v", "\x01") + header("kafka.txn", label) + header("kafka.producer", string(producer))
+	return message.Message{Header: iggcon.MessageHeader{Offset: offset}, Payload: make([]byte, 4), UserHeaders: []byte(headers)}
+}
+
+func TestLaterMarkerDoesNotReplaceALostOne(t *testing.T) {
+	open := openTransactions{}
+	require.False(t, open.mayLackMarker(inEpoch(0, 65537, "record"), 1), "a gap between transactions")
+	open.add(inEpoch(0, 3, "record"))
+	require.False(t, open.mayLackMarker(inEpoch(0, 4, "record"), 4))
+	require.False(t, open.mayLackMarker(inEpoch(1, 4, "commit"), 4))
+	require.True(t, open.mayLackMarker(inEpoch(1, 4, "record"), 4), "a new epoch")
+	require.True(t, open.mayLackMarker(inEpoch(0, 65540, "record"), 4), "a gap")
+	require.True(t, open.mayLackMarker(inEpoch(0, 65540, "commit"), 4), "a gap")
+}
+
+func TestAbortedRecordsAreDropped(t *testing.T) {
+	at := func(offset uint64, label string) message.Message { return inEpoch(0, offset, label) }
 	open := openTransactions{}
 	require.Empty(t, open.add(at(3, "record")))
 	require.EqualValues(t, 3, open.firstOffset(4))
