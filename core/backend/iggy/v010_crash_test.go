@@ -176,7 +176,7 @@ func TestNativeTopicOutlivesACrash(t *testing.T) {
 					c.fault(n)
 					n.await(kept, c.later...)
 					require.EqualValues(t, 1, n.store.logs.Outlived())
-					require.Equal(t, fmt.Sprintf("t/0: offsets %d to %d", kept, kept+1), n.advice("dropped"))
+					require.Equal(t, fmt.Sprintf("t/0: the latest loss is within offsets %d to %d", kept, kept+1), n.advice("dropped"))
 					for range 2 { // the second time, the journal has to know it
 						b := n.await(kept+2, c.later...)
 						require.Zero(t, b.Start)
