@@ -9,6 +9,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/iggykafka/gateway/core/backend/iggy/iggytest"
+	"github.com/iggykafka/gateway/internal/test/pagetest"
+	"github.com/iggykafka/gateway/internal/test/repository"
 )
 
 // These tests follow the recipes for topics that native Iggy clients use.
@@ -52,6 +54,38 @@ func checkSharedRestore(t *testing.T, binary string) {
 	require.NoError(t, native.Send("kafka", "orders", 0, "later"))
 	s.awaitValues("orders", "kafka", "native", "later")
 	require.Len(t, s.unread("billing", "orders"), 2)
+}
+
+func checkReplicaAfterCrash(t *testing.T, binary string) {
+	server := iggytest.StandIn(t, iggytest.At(iggytest.V010), iggytest.Lossy(0)) // its native topics are not durable
+	s, native := newNativeSession(t, binary, server, "--iggy.topic_map=*=shop/*")
+	require.NoError(t, native.CreateStream("shop"))
+	require.NoError(t, native.CreateTopic("shop", "orders", 1))
+	send := func(value string) {
+		client := iggytest.NewNative(server, nil)
+		defer client.Close()
+		require.NoError(t, client.Send("shop", "orders", 0, value))
+	}
+	send("saved")
+	server.Stop()
+	server.Start()
+	send("lost")
+	replica := newSession(t, binary, "--replica.source="+s.addr)
+	replica.awaitValues("orders", "saved", "lost")
+	server.Kill()
+	server.Start()
+	send("later")
+	s.awaitValues("orders", "saved", "later")
+	// Depending on when it notices the loss, the replica stops or only warns. Both have the same remedy.
+	replica.await("the replica's report", func() bool {
+		report, _ := replica.try("kafka-gateway doctor -b " + replica.addr)
+		return strings.Contains(report, "the target may have the only copy")
+	})
+
+	recipe := pagetest.Read(t, repository.Path("docs/troubleshooting/recovery.md")).Block(t, "migrate accept")
+	replica.must(replace(t, recipe, "replica:9092", replica.addr))
+	require.Contains(t, replica.must("cat orders.jsonl"), `"value":"lost"`)
+	replica.awaitValues("orders", "saved", "later")
 }
 
 func checkDurableReplacement(t *testing.T, binary string) {

@@ -45,6 +45,7 @@ func checkRecipes(t *testing.T, binary string) {
 		"leave Iggy":                checkLeavingIggy,
 		"restore a shared topic":    checkSharedRestore,
 		"make a topic durable":      checkDurableReplacement,
+		"resume a replica":          checkReplicaAfterCrash,
 		"revoke access":             checkRevocation,
 	} {
 		t.Run(name, func(t *testing.T) {
