@@ -3,6 +3,8 @@ package iggy
 import (
 	"errors"
 	"fmt"
+	"os"
+	"path/filepath"
 	"testing"
 	"time"
 
@@ -35,6 +37,9 @@ func (b *box) createBuffered() {
 func newCrashable(t *testing.T, server iggytest.Server, saved ...string) crashable {
 	n := crashable{box: newBox(t, server, func(c *Config) { c.Durability = durabilityBestEffort })}
 	n.createBuffered()
+	if real, ok := server.(*iggytest.Process); ok {
+		n.server = &cutByKill{Process: real, t: t, files: n.segmentFiles(real)}
+	}
 	n.write(saved...)
 	n.close()
 	if saved != nil {
@@ -43,6 +48,46 @@ func newCrashable(t *testing.T, server iggytest.Server, saved ...string) crashab
 	n.open()
 	n.p, _ = n.lookUp("t")
 	return n
+}
+
+// segmentFiles returns the pattern of the segments and indexes of t.
+func (n crashable) segmentFiles(real *iggytest.Process) string {
+	stream, err := n.store.server.EnsureStream(n.Context(), n.cfg.Stream)
+	require.NoError(n, err)
+	return fmt.Sprintf("%s/streams/%d/topics/0/partitions/0/0*", real.Data(), stream.Id)
+}
+
+// cutByKill is a real server whose kill always loses what some files have gained since its last clean stop. The server
+// itself saves a topic's messages now and then, so a plain kill would lose them only most of the time.
+type cutByKill struct {
+	*iggytest.Process
+	t     *testing.T
+	files string           // a pattern
+	saved map[string]int64 // their sizes
+}
+
+func (s *cutByKill) Stop() {
+	s.Process.Stop()
+	s.saved = map[string]int64{}
+	for _, file := range s.list() {
+		info, err := os.Stat(file)
+		require.NoError(s.t, err)
+		s.saved[file] = info.Size()
+	}
+}
+
+func (s *cutByKill) Kill() {
+	s.Process.Kill()
+	for _, file := range s.list() {
+		require.NoError(s.t, os.Truncate(file, s.saved[file]))
+	}
+}
+
+func (s *cutByKill) list() []string {
+	files, err := filepath.Glob(s.files)
+	require.NoError(s.t, err)
+	require.NotEmpty(s.t, files)
+	return files
 }
 
 func (n crashable) write(values ...string) {
