@@ -36,7 +36,13 @@ func recordBackup(t *testing.T, p program, fixture string) {
 // backUpFeatures fills a store, backs it up into a fixture, kills its gateway, and returns its directory.
 func backUpFeatures(t *testing.T, p program, fixture string) string {
 	dir, saved := shortTempDir(t), t.TempDir()
-	populateFeatures(t, p, fixture, embeddedFlags(dir), func(*server) {
+	populateFeatures(t, p, fixture, embeddedFlags(dir), func(s *server) {
+		// The completion of a transaction is saved up to a second later, and a store without it writes the markers again.
+		// A new producer saves it at once, so that the backup and the killed store agree.
+		for _, id := range []string{"first", "second"} {
+			_, _, err := newTransactionalClient(t, s.address(), id, "transactions").ProducerID(t.Context())
+			require.NoError(t, err)
+		}
 		p.run(t, "storage", "backup", filepath.Join(saved, backupFile), "--storage.dir="+dir)
 	})
 	zipDir(t, saved, filepath.Join(fixture, dataFile))
