@@ -22,8 +22,9 @@ var errRestartUnsafe = errors.New("do not restart an Iggy node now")
 func clusterCanRestart(o *options) *cobra.Command {
 	c := &cobra.Command{
 		Use: "can-restart", Short: "Tell whether a node of the Iggy cluster may be restarted now", Args: none,
-		Long: "Tell whether any one node of the Iggy cluster may be restarted now: all nodes respond, and\n" +
-			"all replicas are in sync. The exit code is 0 if so, and 1 if not or if that cannot be checked.",
+		Long: "Tell whether any one node of the Iggy cluster may be restarted now: all nodes respond,\n" +
+			"and all replicas are in sync. The exit code is 0 if so, and 1 if not or if that cannot be\n" +
+			"checked.",
 		Example: "  kafka-gateway cluster can-restart --wait --timeout 10m",
 	}
 	wait := c.Flags().Bool("wait", false, "repeat the check until a restart is safe, or --timeout has passed")

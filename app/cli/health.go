@@ -26,9 +26,10 @@ var errUnhealthy = errors.New("the cluster has problems, or not all of it could 
 func clusterHealth(o *options) *cobra.Command {
 	c := &cobra.Command{
 		Use: "health", Short: "Find gateways that are down, and what cannot be served", Args: none,
-		Long: "Name the gateways and Iggy nodes that are down, the partitions that cannot take or serve records or\n" +
-			"whose copies are behind, the transactions that hang, and the problems of a replica. The exit code is 1\n" +
-			"if there is any, or if something could not be checked. --timeout limits each check of the cluster.",
+		Long: "Name the gateways and Iggy nodes that are down, the partitions that cannot take or serve\n" +
+			"records or whose copies are behind, the transactions that hang, and the problems of a\n" +
+			"replica. The exit code is 1 if there is any, or if something could not be checked.\n" +
+			"--timeout limits each check of the cluster.",
 		Example: "  kafka-gateway cluster health --timeout 10s",
 	}
 	watch := c.Flags().BoolP("watch", "w", false, "check until Ctrl-C, print each change, and exit with the last result")

@@ -130,7 +130,9 @@ func TestAcceptLossOfUnreadableRecords(t *testing.T) {
 	require.Equal(t, "a", run("", "consume orders -p 0 --offset 0:1"))
 	require.Equal(t, "b", run("", "consume orders -p 0 --offset 2:3"))
 	const lost = "served again: the records at offsets 1 to 1 cannot be read, and consumers skip them"
-	require.Equal(t, "orders/0 would be "+lost, run("", "topics accept-loss orders -p 0"))
+	preview, advice, _ := strings.Cut(run("", "topics accept-loss orders -p 0"), "; ")
+	require.Equal(t, "orders/0 would be "+lost, preview)
+	require.Regexp(t, "^the records may be intact, .*repair-iggy-0.10.sh.*only if that fails, accept the loss$", advice)
 	requireHealth(t, "-b "+addr, "FAIL partitions orders/0: consumers wait before records that cannot be read")
 	report, _ := execute(t, "cluster", "health", "-b", addr)
 	require.Regexp(t, `OK +transactions`, report, "the partition returns its offsets")
