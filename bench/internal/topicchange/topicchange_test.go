@@ -65,10 +65,11 @@ func allocated(t *testing.T, topics, partitions int) map[string]uint64 {
 	return least
 }
 
-// Deeper trees cost about 100 bytes for each of 1,000 partitions. Work on each of them costs about 500.
+// Work on each partition costs about 500 bytes, and the test allows 200. Both deployments are large, because the
+// deeper trees of the first 1,000 partitions alone cost about 250 bytes for each.
 func TestOtherPartitionsCostLittle(t *testing.T) {
-	few, many := allocated(t, 2, 1), allocated(t, 2, 500)
+	few, many := allocated(t, 2, 500), allocated(t, 2, 1500)
 	for _, change := range changes {
-		require.Less(t, many[change], few[change]+200_000, "bytes allocated to %s a topic", change)
+		require.Less(t, many[change], few[change]+2000*200, "bytes allocated to %s a topic", change)
 	}
 }
