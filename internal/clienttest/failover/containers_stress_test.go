@@ -44,7 +44,8 @@ func TestStressComposeCluster(t *testing.T) {
 			for key, value := range service.Environment {
 				variables = append(variables, key+"="+value)
 			}
-			entrypoint := []string{"kafka-gateway", "--config", repository.Path("deploy/container.yaml")}
+			m.Install("kafka-gateway", repository.Path("deploy/container.yaml"))
+			entrypoint := []string{"kafka-gateway", "--config", "/etc/kafka-gateway/container.yaml"}
 			if strings.HasPrefix(name, "iggy") {
 				entrypoint = machinetest.IggyEntrypoint(t)
 				require.NoError(t, os.Mkdir(filepath.Join(m.Disk.Path, "local_data"), 0o700))
