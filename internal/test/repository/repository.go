@@ -14,9 +14,21 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// root is the module's root, from the directory of a package in internal/test. A TestMain must not change
+// root is the module's root, from the directory of the package under test. A TestMain must not change
 // to it instead: go test would miss the change, and reuse its cached result after a file is edited.
-const root = "../../.."
+var root = findRoot()
+
+func findRoot() string {
+	const deepest = 10
+	dir := "."
+	for range deepest {
+		if _, err := os.Stat(filepath.Join(dir, "go.mod")); err == nil {
+			break
+		}
+		dir = filepath.Join(dir, "..")
+	}
+	return dir
+}
 
 // Path returns the path of a file that is named from the module's root. It leaves an absolute path as it is.
 func Path(file string) string {
