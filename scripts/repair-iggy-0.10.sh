@@ -33,7 +33,7 @@ check_directory() {
 		fail "Iggy refuses $data, because it holds lost+found; give Iggy an empty subdirectory"
 		;;
 	*)
-		grep -qsx IGGY-METADATA-CHANGE-LOG-1 "$data/storage-format" ||
+		grep -qx IGGY-METADATA-CHANGE-LOG-1 "$data/storage-format" ||
 			fail "$data is not a data directory of Iggy 0.10; for the data of another version, see docs/tasks/upgrade-iggy.md"
 		served=${IGGY_PATH:-$data}
 		;;

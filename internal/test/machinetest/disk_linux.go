@@ -51,10 +51,13 @@ func (d *Disk) format() {
 func (d *Disk) mount() { shell(d.t, `mount -o loop,discard,noinit_itable "$1" "$2"`, d.image, d.Path) }
 
 // unmount waits, because the kernel releases the files of io_uring only after their process has exited.
+// While the image has its loop device, a mount would return the same failed file system.
 func (d *Disk) unmount() {
+	const script = `umount --quiet "$2" || true; losetup --associated "$1"`
 	require.EventuallyWithT(d.t, func(t *assert.CollectT) {
-		output, err := exec.Command("umount", d.Path).CombinedOutput() // #nosec G204 -- the test's own directory
+		output, err := exec.Command("sh", "-ec", script, "sh", d.image, d.Path).CombinedOutput() // #nosec G204 -- the test's own files
 		require.NoError(t, err, "%s", output)
+		require.Empty(t, string(output))
 	}, Timeout, 50*time.Millisecond)
 }
 

@@ -35,7 +35,9 @@ func Run(t testing.TB, prefix string, test func(*Network)) {
 	n := &Network{t: t, prefix: netip.MustParsePrefix(prefix)}
 	own := n.prefix.Addr().As4()
 	own[3] = 254
-	n.shell(`mount -t tmpfs run /run
+	// Each program has a copy of these mounts. Unless they are shared, it would keep another machine's failed disk mounted.
+	n.shell(`mount --make-rshared /
+		mount -t tmpfs run /run
 		mkdir /run/etc /run/work
 		mount -t overlay etc -o lowerdir=/etc,upperdir=/run/etc,workdir=/run/work /etc
 		echo 127.0.0.1 localhost >/etc/hosts
@@ -47,7 +49,7 @@ func Run(t testing.TB, prefix string, test func(*Network)) {
 
 func repeatInNamespaces(t testing.TB) {
 	t.Helper()
-	for _, program := range []string{"unshare", "ip", "bridge", "mkfs.ext4"} {
+	for _, program := range []string{"unshare", "ip", "bridge", "mkfs.ext4", "losetup"} {
 		if _, err := exec.LookPath(program); err != nil || os.Geteuid() != 0 {
 			t.Skipf("needs root and %s", program)
 		}
