@@ -74,13 +74,13 @@ func checkReplicaAfterCrash(t *testing.T, binary string) {
 	replica.awaitValues("orders", "saved", "lost")
 	server.Kill()
 	server.Start()
-	send("later")
-	s.awaitValues("orders", "saved", "later")
-	// Depending on when it notices the loss, the replica stops or only warns. Both have the same remedy.
+	// Nothing is sent meanwhile, because a replica that has copied a later record first may notice nothing.
 	replica.await("the replica's report", func() bool {
 		report, _ := replica.try("kafka-gateway doctor -b " + replica.addr)
 		return strings.Contains(report, "the target may have the only copy")
 	})
+	send("later")
+	s.awaitValues("orders", "saved", "later")
 
 	recipe := pagetest.Read(t, repository.Path("docs/troubleshooting/recovery.md")).Block(t, "migrate accept")
 	replica.must(replace(t, recipe, "replica:9092", replica.addr))
