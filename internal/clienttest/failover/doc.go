@@ -13,6 +13,6 @@
 //
 //	IGGY_SERVER_0_10=... go test -tags stress,clients -v -timeout 4h -run TestStress ./internal/clienttest/failover
 //
-// TestStressThreeMachines, TestStressRestartsAfterDeletions and the tests of the Compose file and the chart run the
-// shipped files with a real Iggy 0.10, and need root. The first takes an hour and 20 GB of disk space.
+// TestStressThreeMachines, TestStressBusyMachines, TestStressRestartsAfterDeletions and the tests of the Compose file and the
+// chart run the shipped files with a real Iggy 0.10, and need root. The first takes an hour and 20 GB of disk space.
 package failover
