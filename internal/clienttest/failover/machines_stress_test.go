@@ -46,7 +46,7 @@ type machines struct {
 	random *rand.Rand
 }
 
-// machineFaults hit the first of three hosts, unless they need more. Each ends with all programs started.
+// machineFaults hit the first of three hosts, unless they need more or a certain role. Each ends with all programs started.
 var machineFaults = map[string]func(m machines, h []*machinetest.Host){
 	"node: kill -9":    func(m machines, h []*machinetest.Host) { m.without(h[0].Iggy.Kill, h[0].Iggy.Start) },
 	"node: SIGTERM":    func(m machines, h []*machinetest.Host) { m.without(h[0].Iggy.Terminate, h[0].Iggy.Start) },
@@ -56,10 +56,24 @@ var machineFaults = map[string]func(m machines, h []*machinetest.Host){
 	"gateway: SIGSTOP": func(m machines, h []*machinetest.Host) { m.freeze(h[0].Gateway) },
 
 	"link: a machine is unplugged": func(m machines, h []*machinetest.Host) { m.without(h[0].Unplug, h[0].Plug) },
-	"link: cut between two machines": func(m machines, h []*machinetest.Host) {
-		h[0].Isolate()
-		m.without(h[1].Isolate, h[1].Plug)
-		h[0].Plug()
+	"link: cut between two followers": func(m machines, h []*machinetest.Host) {
+		_, followers := m.byRole(h)
+		followers[0].Isolate()
+		m.without(followers[1].Isolate, followers[1].Plug)
+		followers[0].Plug()
+	},
+	// The follower then refuses all clients, but stays the primary of its partitions. The manual's remedy is to stop either node.
+	"link: cut between the metadata leader and a follower": func(m machines, h []*machinetest.Host) {
+		leader, followers := m.byRole(h)
+		ends := []*machinetest.Host{leader, followers[0]}
+		stopped := ends[m.random.IntN(len(ends))]
+		leader.Isolate()
+		followers[0].Isolate()
+		m.rest(10*time.Second, time.Minute)
+		m.t.Logf("stopping the node on %s", stopped.Name)
+		m.without(stopped.Iggy.Terminate, leader.Plug)
+		followers[0].Plug()
+		stopped.Iggy.Start()
 	},
 
 	"machine: power failure": func(m machines, h []*machinetest.Host) { m.without(h[0].PowerOff, h[0].PowerOn) },
@@ -107,6 +121,13 @@ func (m machines) without(breaks, heals func()) {
 	m.load.awaitProgress()
 	m.t.Logf("all clients have made progress after %v", time.Since(began).Round(time.Second))
 	heals()
+}
+
+// byRole keeps the order of the hosts.
+func (m machines) byRole(hosts []*machinetest.Host) (leader *machinetest.Host, followers []*machinetest.Host) {
+	leader = m.MetadataLeader()
+	m.t.Logf("%s leads the metadata", leader.Name)
+	return leader, slices.DeleteFunc(slices.Clone(hosts), func(h *machinetest.Host) bool { return h == leader })
 }
 
 func (m machines) freeze(p *processtest.Process) {

@@ -101,6 +101,17 @@ func (s *Site) Await(args ...string) {
 // Root returns a native client.
 func (s *Site) Root() iggcon.Client { return s.logIn(s.iggyHost, "iggy", s.rootPassword) }
 
+// MetadataLeader returns the host whose node leads Iggy's metadata. All nodes must be up.
+func (s *Site) MetadataLeader() *Host {
+	root := s.Root()
+	defer root.Close()
+	cluster, err := root.GetClusterMetadata(s.t.Context())
+	require.NoError(s.t, err)
+	leader := slices.IndexFunc(cluster.Nodes, func(n iggcon.ClusterNode) bool { return n.Role == iggcon.RoleLeader })
+	require.NotEqual(s.t, -1, leader, "no leader among %v", cluster.Nodes)
+	return s.Hosts[cluster.Nodes[leader].ReplicaID]
+}
+
 // DataDirectory returns Iggy's.
 func (h *Host) DataDirectory() string { return filepath.Join(h.Disk.Path, "local_data") }
 
