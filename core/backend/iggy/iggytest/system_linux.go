@@ -1,6 +1,7 @@
 package iggytest
 
 import (
+	"errors"
 	"fmt"
 	"os"
 	"syscall"
@@ -25,7 +26,11 @@ func terminate(p *os.Process) error {
 	if err := p.Signal(syscall.SIGTERM); err != nil {
 		return err
 	}
-	return p.Signal(syscall.SIGCONT)
+	err := resume(p)
+	if errors.Is(err, os.ErrProcessDone) { // it has obeyed already
+		return nil
+	}
+	return err
 }
 
 func resume(p *os.Process) error { return p.Signal(syscall.SIGCONT) }
