@@ -80,7 +80,8 @@ func (i Inspector) CheckReplicas(ctx context.Context) {
 		}
 	}
 	if few != nil {
-		i.warn("some topics have fewer than three copies, so each of their partitions stops when one of its Iggy nodes does; "+
+		i.warn("some topics have fewer than three copies, so each of their partitions stops when one of its Iggy nodes does, "+
+			"and a single copy is lost with its disk; "+
 			"the replication factor is fixed when a topic is created, so copy each to a new topic with a factor of 3", list("topics_with_few_copies", few))
 	}
 }

@@ -92,6 +92,13 @@ func behindOf(all []driver.Placement) []driver.Placement {
 	return matching(all, func(p driver.Placement) bool { return len(p.Behind) > 0 })
 }
 
+// splitOnlyCopies separates the partitions with a single copy, which has no other one to catch up with.
+func splitOnlyCopies(behind []driver.Placement) (replicated, single []driver.Placement) {
+	replicated = matching(behind, func(p driver.Placement) bool { return p.Copies > 1 })
+	single = matching(behind, func(p driver.Placement) bool { return p.Copies <= 1 })
+	return replicated, single
+}
+
 func matching(all []driver.Placement, matches func(driver.Placement) bool) []driver.Placement {
 	return slices.DeleteFunc(slices.Clone(all), func(p driver.Placement) bool { return !matches(p) })
 }
@@ -134,9 +141,13 @@ func (m *Monitor) Causes() (causes []problem.Cause) {
 	unexplained := matching(*behind, func(p driver.Placement) bool {
 		return slices.ContainsFunc(nodes, func(n backend.StorageNode) bool { return n.Reachable && slices.Contains(p.Behind, n.Name) })
 	})
-	if len(unexplained) > 0 {
+	catchingUp, unserved := splitOnlyCopies(unexplained)
+	if len(unserved) > 0 {
+		causes = append(causes, problem.Cause{Kind: problem.ReplicasBehind, Message: "sees " + describeUnserved(unserved), Remedy: unservedRemedy})
+	}
+	if len(catchingUp) > 0 {
 		causes = append(causes, problem.Cause{
-			Kind: problem.ReplicasBehind, Message: "sees " + describeBehind(unexplained),
+			Kind: problem.ReplicasBehind, Message: "sees " + describeBehind(catchingUp),
 			Remedy: "restart no node meanwhile; a node that has been down catches up by itself, and otherwise see its log, its disk and its connections to the other nodes",
 		})
 	}
@@ -181,8 +192,21 @@ func describeBehind(behind []driver.Placement) string {
 		if inSync(p) == 0 {
 			return nameOf(p) + " (no primary)"
 		}
-		return fmt.Sprintf("%s (on %s)", nameOf(p), english.WordSeries(p.Behind, "and"))
+		return withNodesBehind(p)
 	}))
+}
+
+// unservedRemedy leaves the decision to the operator, because a node that is still loading a partition looks the same.
+const unservedRemedy = "wait if that node has just started with its data; if it has a new disk, those records are lost, " +
+	"so save the topic's other partitions, delete it, and create it again with a replication factor of 3"
+
+// describeUnserved names the first partitions whose only copy is not in sync, and their nodes.
+func describeUnserved(unserved []driver.Placement) string {
+	return fmt.Sprintf("no primary for %s with only one copy: %s", english.Plural(len(unserved), "Iggy partition", ""), firstOf(unserved, withNodesBehind))
+}
+
+func withNodesBehind(p driver.Placement) string {
+	return fmt.Sprintf("%s (on %s)", nameOf(p), english.WordSeries(p.Behind, "and"))
 }
 
 func firstOf(all []driver.Placement, describe func(driver.Placement) string) string {

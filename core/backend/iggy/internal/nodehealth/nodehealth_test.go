@@ -81,6 +81,7 @@ func TestRestartVerdicts(t *testing.T) {
 	}{
 		"healthy":    {change: func(*state) {}, safe: true, reason: "all 3 Iggy nodes respond, and all replicas of 1 Iggy partition are in sync"},
 		"one copy":   {change: func(s *state) { s.partition.Copies = 1 }, safe: true, reason: "pause while one of their nodes is down: s/t/0"},
+		"lost copy":  {change: loseOnlyCopy, safe: true, reason: "only one copy: s/t/0 (on n2); " + unservedRemedy},
 		"node down":  {change: func(s *state) { s.nodes[2].Reachable = false }, reason: "cannot reach Iggy's node n2 at c:1"},
 		"no leader":  {change: func(s *state) { s.nodes[0].Leader = false }, reason: "no leader"},
 		"returning":  {change: func(s *state) { s.returning = []string{"n1"} }, reason: "only just connected to Iggy's node n1"},
@@ -99,6 +100,22 @@ func TestRestartVerdicts(t *testing.T) {
 			require.Contains(t, strings.Join(v.Reasons, "\n"), c.reason)
 		})
 	}
+}
+
+func loseOnlyCopy(s *state) {
+	s.partition.Copies = 1
+	s.partition.Behind = []string{"n2"}
+}
+
+func TestOnlyCopyIsNotSaidToCatchUp(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f, m := newFake()
+		f.change(loseOnlyCopy)
+		go m.Run(t.Context(), func() bool { return true })
+		time.Sleep(scanInterval)
+		const message = "sees no primary for 1 Iggy partition with only one copy: s/t/0 (on n2)"
+		require.Equal(t, []problem.Cause{{Kind: problem.ReplicasBehind, Message: message, Remedy: unservedRemedy}}, m.Causes())
+	})
 }
 
 func TestUserWhoMayNotListStreamsScansItsOwn(t *testing.T) {

@@ -29,7 +29,8 @@ func (m *Monitor) CheckRestart(ctx context.Context) restartcheck.Verdict {
 	if err != nil {
 		return unsafe(fmt.Sprint("the replicas cannot be checked: ", err))
 	}
-	if behind := behindOf(all); len(behind) > 0 {
+	behind, unserved := splitOnlyCopies(behindOf(all))
+	if len(behind) > 0 {
 		return unsafe("there are " + describeBehind(behind))
 	}
 	if obstacle := m.nodeObstacle(); obstacle != "" { // a node may have failed during the scan
@@ -39,6 +40,9 @@ func (m *Monitor) CheckRestart(ctx context.Context) restartcheck.Verdict {
 	// No wait would help these, so they must not hold up a rolling restart.
 	if few := matching(all, func(p driver.Placement) bool { return p.Copies < leastRedundant }); len(few) > 0 {
 		reasons = append(reasons, "partitions with fewer than three copies pause while one of their nodes is down: "+firstOf(few, nameOf))
+	}
+	if len(unserved) > 0 {
+		reasons = append(reasons, "there is "+describeUnserved(unserved)+"; "+unservedRemedy)
 	}
 	return restartcheck.Verdict{Safe: true, Reasons: reasons}
 }
