@@ -46,7 +46,7 @@ func (s Setup) clients(ctx context.Context) []Finding {
 	if err != nil {
 		return []Finding{found("reachable", Fail, "the cluster does not answer Metadata: "+err.Error(), "look at its log")}
 	}
-	findings := []Finding{ok("reachable", "%s answers; cluster %s, %s", strings.Join(s.Bootstrap, ", "), *meta.ClusterID, english.Plural(len(meta.Topics), "topic", ""))}
+	findings := []Finding{ok("reachable", "%s answers; cluster %s, %s", english.WordSeries(s.Bootstrap, "or"), *meta.ClusterID, english.Plural(len(meta.Topics), "topic", ""))}
 	// Check concurrently, so that unreachable gateways do not use up the timeout for the others.
 	advertised := make([]Finding, len(meta.Brokers))
 	var checks sync.WaitGroup
