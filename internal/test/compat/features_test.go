@@ -120,7 +120,7 @@ func (o *observer) transactions() {
 		listed := call[*kmsg.ListTransactionsResponse](o.client, &kmsg.ListTransactionsRequest{})
 		o.requireNoError(listed.ErrorCode)
 		open := slices.ContainsFunc(listed.TransactionStates, func(s kmsg.ListTransactionsResponseTransactionState) bool {
-			return s.TransactionState != "CompleteCommit" && s.TransactionState != "CompleteAbort"
+			return !slices.Contains([]string{"Empty", "CompleteCommit", "CompleteAbort"}, s.TransactionState)
 		})
 		if open {
 			time.Sleep(50 * time.Millisecond)
