@@ -237,7 +237,8 @@ func TestCostGrowsWithThePartitions(t *testing.T) {
 				if format != "batch" || kind != "compacted" {
 					tier.Long(t)
 				}
-				few, many := costsAfterRestart(t, 20, format, kind, paces), costsAfterRestart(t, 200, format, kind, paces)
+				// The poller describes the smaller topic, but lists the larger one's stream. At this size, both cost about the same.
+				few, many := costsAfterRestart(t, 30, format, kind, paces), costsAfterRestart(t, 300, format, kind, paces)
 				for i, p := range paces {
 					assert.LessOrEqual(t, many[i].requests(), 12*few[i].requests(), "%v: %+v and %+v", p, few[i], many[i])
 					assert.LessOrEqual(t, many[i].bytes, 12*few[i].bytes, "%v: %+v and %+v", p, few[i], many[i])
