@@ -67,6 +67,30 @@ func inMode(mode sim.Mode) option {
 	}
 }
 
+// spareConnections keeps a request from waiting for a connection while the journal, the clock, the three partitions of
+// a transaction and those of a consumer are polled at once.
+var spareConnections = configure(func(c *app.Config) { c.Iggy.Connections.Poll = 10 })
+
+// openPollConnections makes the leaders of partitions open all their connections for polls, by searching concurrently.
+// Iggy must be slow enough for the searches to overlap.
+func (c *cluster) openPollConnections(partitions []backend.Partition) {
+	for _, p := range partitions {
+		leader := c.leaderOf(p)
+		all := leader.Config.Iggy.Connections.Poll
+		c.Await("all connections for polls", func() bool {
+			var searches sync.WaitGroup
+			for range 2 * all {
+				searches.Go(func() {
+					_, err := leader.store().FindTime(c.t.Context(), p, 1)
+					assert.NoError(c.t, err)
+				})
+			}
+			searches.Wait()
+			return leader.metric("iggy_connections", "poll") >= float64(all)
+		})
+	}
+}
+
 // leaderOf returns the gateway that serves a partition.
 func (c *cluster) leaderOf(p backend.Partition) *node {
 	gateways, several := backend.As[backend.Gateways](c.Controller().Backend())
@@ -121,7 +145,7 @@ func (c *cluster) keepTransacting() (committed *atomic.Int32, stop func()) {
 
 // trips counts the round trips to Iggy that requests take.
 type trips struct {
-	// After a second without a write, a Produce first polls the log end offset, however fast Iggy is.
+	// After a second without a write, a Produce first polls the log end offset.
 	idleProduce int
 	produce     int // right after another
 	commit      int
@@ -164,7 +188,7 @@ func eachSlowness(t *testing.T, mode sim.Mode, test func(*testing.T, *cluster, s
 	} {
 		for _, version := range []iggytest.Version{iggytest.V08, iggytest.ClusterVersion()} {
 			t.Run(fmt.Sprintf("%s/%s/%s", name, mode, version), func(t *testing.T) {
-				simulate(t, func(t *testing.T, c *cluster) { test(t, c, slow.apply, slow.delay) }, append(options, inMode(mode), on(version))...)
+				simulate(t, func(t *testing.T, c *cluster) { test(t, c, slow.apply, slow.delay) }, append([]option{inMode(mode), on(version)}, options...)...)
 			})
 		}
 	}
@@ -174,7 +198,7 @@ func TestServiceSlowsInProportion(t *testing.T) {
 	for _, mode := range []sim.Mode{sim.Single, sim.Standby, sim.Active} {
 		eachSlowness(t, mode, func(t *testing.T, c *cluster, slow slowness, delay time.Duration) {
 			slowsInProportion(t, c, mode, slow, delay)
-		}, durable)
+		}, durable, spareConnections)
 	}
 }
 
@@ -230,7 +254,10 @@ func slowsInProportion(t *testing.T, c *cluster, mode sim.Mode, slow slowness, d
 	controller, partitions := c.deploy(mode)
 	losses := c.idleConsumer()
 	c.roundTrips(controller, partitions, short, 6) // a partition's first writes need commits
-	heal := slow(c, short)
+	heal := slowResponses(c, short)
+	c.openPollConnections(partitions)
+	heal()
+	heal = slow(c, short)
 	fast := c.roundTrips(controller, partitions, short, 3)
 	began := time.Now()
 	require.NoError(t, controller.set("key", "value"))
@@ -245,7 +272,8 @@ func slowsInProportion(t *testing.T, c *cluster, mode sim.Mode, slow slowness, d
 	time.Sleep(7 * time.Second) // it adapts within two writes of the journal
 	slowed := c.roundTrips(controller, partitions, delay, 9)
 	t.Logf("round trips: %+v when fast, %+v when slow; %d transactions", fast, slowed, committed.Load()-before)
-	require.LessOrEqual(t, slowed.idleProduce, 2*fast.idleProduce)
+	// A fast Iggy's statistics can save an idle Produce its poll. A slow one's are too old for that.
+	require.LessOrEqual(t, slowed.idleProduce, max(2*fast.idleProduce, 1+2*fast.produce))
 	require.LessOrEqual(t, slowed.produce, 2*fast.produce)
 	require.LessOrEqual(t, slowed.commit, 2*fast.commit)
 	stop()
