@@ -408,9 +408,9 @@ iggy:
     # (default 64MiB; 0: unlimited).
     # rate_bytes: 64MiB
 
-    # Says whether new compacted topics in the batch format get
-    # iggy.rewrite=true, which frees their disk space: auto, always or never
-    # (default auto: unless Iggy is a cluster).
+    # Says whether new compacted topics with retention.bytes or in the batch
+    # format get iggy.rewrite=true, which frees their disk space: auto, always
+    # or never (default auto: on a cluster, only those with retention.bytes).
     # rewrite: auto
 
 scale_out:

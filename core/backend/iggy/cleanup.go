@@ -27,8 +27,8 @@ type Compaction struct {
 	// Rate is the maximum number of bytes per second that compaction reads from Iggy
 	// (default 64MiB; 0: unlimited).
 	Rate int64 `config:"rate_bytes,zero"`
-	// Rewrite says whether new compacted topics in the batch format get iggy.rewrite=true, which
-	// frees their disk space: auto, always or never (default auto: unless Iggy is a cluster).
+	// Rewrite says whether new compacted topics with retention.bytes or in the batch format get iggy.rewrite=true,
+	// which frees their disk space: auto, always or never (default auto: on a cluster, only those with retention.bytes).
 	Rewrite string `config:"rewrite"`
 }
 
