@@ -39,7 +39,8 @@ func Options(c Config, log *zap.Logger) fx.Option {
 // build creates the fx application of a gateway from the loaded configuration l, without starting
 // it. If the modules cannot be wired together, the error names the plugins involved.
 func (l loaded) build(log *zap.Logger, modules ...fx.Option) (*fx.App, error) {
-	app, err := wiring.New(log, fxEvents(log), l.options(log), modules...)
+	hooks := fx.Decorate(func(life fx.Lifecycle) fx.Lifecycle { return cancelableHooks{life} })
+	app, err := wiring.New(log, fxEvents(log), fx.Options(l.options(log), hooks), modules...)
 	if err != nil {
 		return nil, l.cause(err) // removes fx's wrapping, and adds where each key in the message was set
 	}

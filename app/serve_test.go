@@ -20,6 +20,7 @@ import (
 
 	"github.com/iggykafka/gateway"
 	"github.com/iggykafka/gateway/coordinator/coordinatortest"
+	"github.com/iggykafka/gateway/core/backend"
 	"github.com/iggykafka/gateway/core/settings"
 	"github.com/iggykafka/gateway/core/topicconfig"
 )
@@ -93,6 +94,36 @@ func TestModuleEndsTheProgram(t *testing.T) {
 	close(stop)
 	require.Equal(t, exitFailed, <-r.ended)
 	require.Equal(t, "kafka-gateway: the gateway failed; the log has the cause\n", r.err.String())
+}
+
+func TestServeLeavesNothingRunningAfterACanceledStart(t *testing.T) {
+	t.Parallel()
+	for name, result := range map[string]func(context.Context) error{
+		"the hook fails":    context.Context.Err,
+		"the hook succeeds": func(context.Context) error { return nil },
+	} {
+		t.Run(name, func(t *testing.T) {
+			c := DefaultConfig()
+			c.Server.Listen, c.Admin.Listen, c.Storage.Dir = "127.0.0.1:0", "", t.TempDir()
+			for range 2 { // the second start needs the lock of the directory
+				ctx, cancel := context.WithCancel(t.Context())
+				stopped := false
+				err := Serve(ctx, c, zap.NewNop(), gateway.Plugins(), fx.Invoke(func(life fx.Lifecycle, _ backend.Backend) {
+					life.Append(fx.StopHook(func() { stopped = true }))
+					life.Append(fx.StartHook(func(ctx context.Context) error {
+						cancel()
+						<-ctx.Done()
+						return result(ctx)
+					}))
+				}))
+				cancel()
+				if err != nil {
+					require.ErrorContains(t, err, context.Canceled.Error())
+				}
+				require.True(t, stopped)
+			}
+		})
+	}
 }
 
 func TestFailuresAtStartAndStopAreOneLine(t *testing.T) {
