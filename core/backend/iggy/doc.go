@@ -142,8 +142,8 @@
 // skips that if the consumer's poll has returned a message that is 2 s older than the last comparison. It never skips
 // it on a cluster, or while it has no estimate of Iggy's clock.
 //
-// On 0.10, each node also holds a waiting poll for up to 56 topics with consumers, of up to 1,000 partitions
-// each. The checks cover the rest, a consumer's first second, and topics that Kafka producers are writing to.
+// On 0.10, each node also holds a waiting poll for up to 168 topics with consumers, of up to 1,000 partitions
+// each. The checks cover the rest, a consumer's first second, and a busy partition's first native message in a minute.
 // They ask every node about a topic that not all nodes store.
 //
 // # Purges

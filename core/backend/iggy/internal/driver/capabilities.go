@@ -171,8 +171,8 @@ type Arrivals interface {
 type Watcher interface {
 	// Ends returns the partitions to watch, with their known log end offsets.
 	Ends() map[uint32]uint64
-	// Arrived reports a log end offset. It returns false if the caller knew that offset already. The driver then
-	// pauses, so that the caller's own writes cause few requests.
+	// Arrived reports a log end offset. If it returns false, the driver pauses before it watches the topic again, so
+	// that the caller's own writes cause few requests.
 	Arrived(partition uint32, end uint64) bool
 }
 

@@ -48,6 +48,8 @@ type Machine struct {
 	Sending, Frozen, Fencing bool
 	SendBase                 int64
 	heldAt                   message.Position
+	// announced is the highest end that the server has announced during the send in flight.
+	announced message.Position
 
 	offsets offsets
 }
@@ -159,8 +161,11 @@ func (m *Machine) advance(end message.Position) (grew bool) {
 func (m *Machine) Doubt(now time.Time) { m.doubtedAt = now }
 
 // Announce handles an end that the server has announced. If another writer must have caused it, the known end is
-// doubted, and the consumers wake up to poll.
+// doubted, and the consumers wake up to poll. During a send, only EndSend can tell.
 func (m *Machine) Announce(end message.Position, now time.Time) Actions {
+	if m.Sending {
+		m.announced = max(m.announced, end)
+	}
 	if !m.Foreign(end) {
 		return Actions{}
 	}
@@ -196,10 +201,14 @@ func (m *Machine) Reconcile(r Report, now time.Time) (_ Actions, pollDue bool) {
 // BeginSend tells readers that the offsets from base on are about to be in the cache.
 func (m *Machine) BeginSend(base int64) { m.Sending, m.SendBase = true, base }
 
-// EndSend tells them that the batches are there, or that the send has failed.
-func (m *Machine) EndSend() Actions {
+// EndSend tells them that the batches are there, or that the send has failed. It doubts the end if the server has
+// announced more than the send explains.
+func (m *Machine) EndSend(now time.Time) Actions {
 	todo := Actions{Wake: m.Sending}
-	m.Sending = false
+	if m.announced > m.End {
+		m.Doubt(now)
+	}
+	m.Sending, m.announced = false, 0
 	return todo
 }
 

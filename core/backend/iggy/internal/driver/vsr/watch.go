@@ -23,8 +23,8 @@ const (
 	// waitTime is how long the server holds a waiting poll. A partition that the watcher adds meanwhile has to wait
 	// for the next poll.
 	waitTime = time.Second
-	// newsInterval is the least time between two waiting polls. quietInterval applies instead after a poll that has
-	// reported nothing new to the watcher.
+	// newsInterval is the least time between two waiting polls. quietInterval applies instead if the watcher
+	// has asked for a pause, or has got no report.
 	newsInterval  = time.Millisecond
 	quietInterval = 100 * time.Millisecond
 )
@@ -118,7 +118,7 @@ func (w *nodeWatch) warn(err error) {
 
 // report passes the results of a waiting poll to the watcher. It returns the same as wait.
 func (w *nodeWatch) report(table []codec.Waited, topic *topicRoutes, used map[uint32]*route) time.Duration {
-	// quiet stays true if no partition has a message. The interval is short only if one was news to the watcher.
+	// quiet stays true if no partition has a message. The interval is short only if the watcher asks for that.
 	interval, quiet := quietInterval, true
 	for _, entry := range table {
 		switch r := used[entry.Partition]; {

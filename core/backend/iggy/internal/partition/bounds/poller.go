@@ -16,7 +16,7 @@ import (
 )
 
 // Native clients and Iggy's retention change logs without the gateway. Iggy announces none of that, except that some
-// servers announce new messages (see watchArrivals). To poll every partition would be too expensive, so the poller
+// servers announce new messages (see arrivals.go). To poll every partition would be too expensive, so the poller
 // looks for changes in three steps:
 //
 //  1. One request lists the topics of a stream, with their numbers of messages.
@@ -313,18 +313,4 @@ func (o *Poller) list(ctx context.Context, stream string, followed []*Stats) (ma
 		}
 	}
 	return listed, nil
-}
-
-// watchArrivals lets the server announce a topic's native messages, if it can. That only wakes
-// readers sooner. The poller's checks still find whatever is not announced.
-func (o *Poller) watchArrivals(t *Stats) (stop func()) {
-	if o.SoleWriter {
-		return func() {}
-	}
-	watching, stop := context.WithCancel(context.Background())
-	o.Tasks.Go(func(ctx context.Context) {
-		defer context.AfterFunc(ctx, stop)()
-		o.Arrivals.Watch(watching, t.At, t)
-	})
-	return stop
 }

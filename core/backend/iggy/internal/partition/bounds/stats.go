@@ -346,22 +346,3 @@ func (t *Stats) confirmedAt(polledAt time.Time, doubted bool) (at time.Time, ok 
 	}
 	return polledAt, true
 }
-
-// Ends implements driver.Watcher. It includes the partitions that nobody waits for at this
-// moment, because a consumer has no watcher between two fetches.
-func (t *Stats) Ends() map[uint32]uint64 {
-	ends := map[uint32]uint64{}
-	for _, p := range t.partitions() {
-		if s := p.Snapshot(); s.EndKnown() {
-			ends[p.who.Index] = uint64(s.End)
-		}
-	}
-	return ends
-}
-
-// Arrived implements driver.Watcher. It doubts the end, so that the next reader polls for it.
-func (t *Stats) Arrived(partition uint32, end uint64) bool {
-	partitions := t.partitions()
-	i, ok := search(partitions, int64(partition))
-	return ok && end <= math.MaxInt64 && partitions[i].announce(message.Position(end))
-}
