@@ -66,6 +66,8 @@ type TopicSettings struct {
 	// Durability cannot be changed later. A driver without
 	// Capabilities.TopicDurability ignores it.
 	Durability Durability
+	// SmallSends says that most sends have a few bytes, and that their time matters. It leaves the durability as it is.
+	SmallSends bool
 	// SyncOffsets makes consumer offsets survive a power failure, if the server offers that. It cannot be changed later.
 	SyncOffsets bool
 	// SegmentSize is the preferred size of a segment in bytes. The driver adjusts it to

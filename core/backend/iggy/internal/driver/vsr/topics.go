@@ -149,6 +149,10 @@ func (d *Driver) optionsOf(ctx context.Context, t driver.Topic, s driver.TopicSe
 	if err != nil {
 		return nil, err
 	}
+	// The write-ahead log makes a persisted send durable. A cluster confirms it sooner if no segment is written as well.
+	if s.SmallSends && d.dialect == codec.V010 && d.nodes.Replicated() {
+		supported = slices.DeleteFunc(supported, func(key string) bool { return key == codec.OptionSaveAfter })
+	}
 	options, err := createOptions(s, supported, d.needsPersisted(slices.Contains(supported, codec.OptionDurability)))
 	if err == nil && d.dialect == codec.V010 { // without the option, the server's default could be fewer than all
 		options = options.Uint32(codec.OptionReplicas, uint32(cmp.Or(max(int(s.Replicas), 0), len(d.nodes.Nodes()))))

@@ -3,6 +3,7 @@ package vsr
 import (
 	"errors"
 	"fmt"
+	"strings"
 	"testing"
 
 	ierror "github.com/apache/iggy/foreign/go/errors"
@@ -170,4 +171,19 @@ func TestManyPartitions(t *testing.T) {
 	details, err := f.Topic(t.Context(), wide)
 	require.NoError(t, err)
 	require.Len(t, details.Partitions, 2500, "a lost request that was executed is not repeated")
+}
+
+func TestOnlyAClusterDefersTheSegmentOfSmallSends(t *testing.T) {
+	cluster, _ := fakeCluster010(t)
+	single, err := start(t, config(iggytest.StandIn(t, iggytest.At(iggytest.V010))), speaks010)
+	require.NoError(t, err)
+	savesEachSend := func(d *Driver, small bool) bool {
+		options, err := d.optionsOf(t.Context(), topic, driver.TopicSettings{Durability: driver.DurabilityWritten, SmallSends: small})
+		require.NoError(t, err)
+		require.Contains(t, string(options), codec.Persisted)
+		return strings.Contains(string(options), codec.OptionSaveAfter)
+	}
+	require.False(t, savesEachSend(cluster.Driver, true))
+	require.True(t, savesEachSend(cluster.Driver, false))
+	require.True(t, savesEachSend(single, true))
 }
