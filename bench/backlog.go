@@ -91,7 +91,7 @@ func (t *target) writeBacklog(ctx context.Context, shape backlogShape, records i
 	if shape.aborts {
 		b.records, err = writeWithAborts(ctx, t, b.workload(), shape.partitions, records)
 	} else {
-		_, _, err = fill(ctx, t, topic, preparedClient{}, b.workload(), records, 1)
+		_, _, err = fill(ctx, t, topic, t.clientOr(preparedClient{}), b.workload(), records, 1)
 	}
 	b.written = time.Now()
 	return err
@@ -136,7 +136,7 @@ func (b *backlog) read(ctx context.Context, t *target, programs []string, put si
 		isolation, level = "read_committed", kgo.ReadCommitted()
 	}
 	bytes := b.records * kibRecord
-	consumer := franzClient{consumes: []kgo.Opt{kgo.FetchIsolationLevel(level)}}.consumer
+	consumer := t.clientOr(franzClient{consumes: []kgo.Opt{kgo.FetchIsolationLevel(level)}}).consumer
 	used, err := phase{setup: consumer, shares: assign(spread(b.records, b.partitions), 1)}.measure(ctx, t, b.workload())
 	if err != nil {
 		return err

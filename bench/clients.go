@@ -89,7 +89,7 @@ func runClients(ctx context.Context, args []string, out io.Writer) error {
 		loads = append(loads, load.name)
 	}
 	flags := flag.NewFlagSet("bench "+clientsCommand, flag.ContinueOnError)
-	iggy, kafka := d.addServerFlags(flags)
+	iggy, kafka := d.addServerFlags(flags, gatewayServers)
 	flags.Func("only", "comma-separated loads: "+strings.Join(loads, ", ")+" (default all)", oneOrMore(&d.only, setOf(loads)))
 	flags.IntVar(&d.rounds, "rounds", 3, roundsHelp)
 	flags.DurationVar(&d.duration, "duration", time.Second, "duration of a round; one of a light load lasts five times as long")

@@ -36,7 +36,8 @@ type comparison struct {
 type comparisonRow struct {
 	name  string
 	run   func(d comparison, ctx context.Context, t *target, put sink) error
-	stock bool // it runs the programs of -java and -librdkafka
+	stock bool               // it runs the programs of -java and -librdkafka
+	only  func(*target) bool // selects its targets; nil: all
 }
 
 func (d *comparison) warmUpKafka(ctx context.Context, address string, rows []comparisonRow) (err error) {
@@ -72,6 +73,9 @@ func (d comparison) runRounds(ctx context.Context, rows []comparisonRow, targets
 func (d comparison) round(ctx context.Context, label string, rows []comparisonRow, targets []*target, number int, sinkFor func(*target) sink) error {
 	for _, row := range rows {
 		for _, t := range inTurn(targets, number) {
+			if row.only != nil && !row.only(t) {
+				continue
+			}
 			begin := time.Now()
 			if err := row.run(d, ctx, t, sinkFor(t)); err != nil {
 				return fmt.Errorf("%s against %s, %s: %w", row.name, t.name, label, err)
@@ -83,6 +87,14 @@ func (d comparison) round(ctx context.Context, label string, rows []comparisonRo
 		}
 	}
 	return nil
+}
+
+// iggyAddress returns where clients reach Iggy.
+func (d comparison) iggyAddress() string {
+	if d.relay != nil {
+		return d.relay.address()
+	}
+	return d.iggy.addr
 }
 
 // meterIggy returns a function that reports a gateway's traffic with Iggy since now, for each byte of a topic.

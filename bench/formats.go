@@ -24,8 +24,12 @@ const (
 	baselineBatchName, baselineEmbeddedName = "baseline-batch", "baseline-embedded"
 )
 
-// formatServers are the values of -servers, in the order of the table.
-var formatServers = []string{batchName, recordName, baselineBatchName, baselineName, embeddedName, baselineEmbeddedName}
+var (
+	// gatewayServers are the values of -servers that run this gateway.
+	gatewayServers = []string{batchName, recordName, baselineBatchName, baselineName, embeddedName, baselineEmbeddedName}
+	// formatServers are all its values for formats, in the order of the table.
+	formatServers = slices.Concat(gatewayServers, []string{apacheName, nativeName})
+)
 
 func usesIggy(server string) bool { return server != embeddedName && server != baselineEmbeddedName }
 
@@ -39,7 +43,9 @@ var formatRows = []comparisonRow{
 	{name: "1k", run: uncompressed(kibRecord)},
 	{name: "backlog", run: withOptions(readUsualBacklog)},
 	{name: "latency", run: withOptions(latency)},
-	{name: "transactions", run: withOptions(transactions)},
+	{name: "native-latency", run: withOptions(nativeLatency), only: func(t *target) bool { return t.stream != nil }},
+	{name: "commits", run: withOptions(commits)},
+	{name: "transactions", run: withOptions(transactions), only: func(t *target) bool { return t.kind == kafkaServer }},
 	{name: "stock-1", run: stockProducers(1), stock: true},
 	{name: "stock-12", run: stockProducers(12), stock: true},
 }
@@ -54,27 +60,28 @@ type formatsRun struct {
 }
 
 // addServerFlags declares the flags that choose and configure the servers.
-func (d *formatsRun) addServerFlags(flags *flag.FlagSet) (iggy, kafka *string) {
+func (d *formatsRun) addServerFlags(flags *flag.FlagSet, known []string) (iggy, kafka *string) {
 	flags.StringVar(&d.gateway, "gateway", "", "kafka-gateway binary")
 	flags.StringVar(&d.baseline, "baseline", "", "another kafka-gateway binary to compare it with")
-	servers := fmt.Sprintf("comma-separated servers: %s (default %s)", strings.Join(formatServers, ", "), strings.Join(d.servers, ","))
-	flags.Func("servers", servers, oneOrMore(&d.servers, setOf(formatServers)))
+	servers := fmt.Sprintf("comma-separated servers: %s (default %s)", strings.Join(known, ", "), strings.Join(d.servers, ","))
+	flags.Func("servers", servers, oneOrMore(&d.servers, setOf(known)))
 	flags.BoolVar(&d.fsync, "fsync", true, "let the gateways call fsync, as they do by default")
 	d.production.addFlags(flags)
 	return flags.String("iggy", "", "iggy-server binary, 0.9 or later"), flags.String("kafka", "", "address of a Kafka broker on this machine")
 }
 
-// runFormats compares the two formats on Iggy with each other, the embedded store, an earlier build and Kafka.
+// runFormats compares the two formats on Iggy with each other, the embedded store, an earlier build, Kafka,
+// Apache's gateway and a native client.
 func runFormats(ctx context.Context, args []string, out io.Writer) error {
-	d := formatsRun{comparison: comparison{options: defaults()}, servers: formatServers}
+	d := formatsRun{comparison: comparison{options: defaults()}, servers: gatewayServers}
 	d.partition = 4
 	names := map[string]bool{}
 	for _, row := range formatRows {
 		names[row.name] = true
 	}
 	flags := flag.NewFlagSet("bench "+formatsCommand, flag.ContinueOnError)
-	server, kafka := d.addServerFlags(flags)
-	flags.Func("only", "comma-separated rows: zstd-1m, zstd-16k, 100b, 1k, backlog, latency, transactions, stock-1, stock-12 (default all)", oneOrMore(&d.only, names))
+	server, kafka := d.addServerFlags(flags, formatServers)
+	flags.Func("only", "comma-separated rows: zstd-1m, zstd-16k, 100b, 1k, backlog, latency, native-latency, commits, transactions, stock-1, stock-12 (default all)", oneOrMore(&d.only, names))
 	flags.IntVar(&d.rounds, "rounds", 3, roundsHelp)
 	flags.IntVar(&d.warmup, "warmup", 3, "number of unreported rounds on Kafka")
 	flags.Int64Var(&d.bytes, "bytes", 128<<20, "bytes of record values to write for each row")
@@ -82,7 +89,7 @@ func runFormats(ctx context.Context, args []string, out io.Writer) error {
 	flags.Int64Var(&d.evict, "evict", 96<<20, "bytes to write to another topic before consuming zstd")
 	d.addBacklogFlags(flags)
 	flags.IntVar(&d.rate, "rate", d.rate, "records per second, for latency")
-	flags.DurationVar(&d.duration, "duration", 2*time.Second, "duration of latency and transactions")
+	flags.DurationVar(&d.duration, "duration", 2*time.Second, "duration of the latencies, commits and transactions")
 	flags.StringVar(&d.java, "java", "", "command of Kafka's producer benchmark, such as kafka-producer-perf-test.sh, for stock-1 and stock-12")
 	flags.StringVar(&d.librdkafka, "librdkafka", "", "command with the same arguments, such as 'python3 bench/librdkafka-perf-test.py'")
 	flags.DurationVar(&d.delay, "delay", 0, "delay of Iggy's responses to the gateways")
@@ -150,6 +157,14 @@ func (d formatsRun) selectedRows() ([]comparisonRow, error) {
 func (d formatsRun) withServers(ctx context.Context, use func([]*target) error) error {
 	var targets []*target
 	for _, name := range d.servers {
+		if name == nativeName {
+			t, err := d.nativeTarget(ctx)
+			if err != nil {
+				return err
+			}
+			targets = append(targets, t)
+			continue
+		}
 		s, err := d.start(ctx, name)
 		if err != nil {
 			return err
@@ -163,7 +178,7 @@ func (d formatsRun) withServers(ctx context.Context, use func([]*target) error) 
 		targets = append(targets, d.kafka)
 	}
 	if len(targets) == 0 {
-		return errors.New("these servers require -baseline")
+		return errors.New("these servers require -baseline or " + apacheVariable)
 	}
 	for _, t := range targets {
 		defer t.dropBacklogs(ctx)
@@ -171,8 +186,11 @@ func (d formatsRun) withServers(ctx context.Context, use func([]*target) error) 
 	return use(targets)
 }
 
-// start starts one of formatServers. It returns nil for a baseline if -baseline is not set.
+// start starts a gateway. It returns nil if its program is not named.
 func (d formatsRun) start(ctx context.Context, name string) (*localServer, error) {
+	if name == apacheName {
+		return d.startApache(ctx)
+	}
 	binary := d.gateway
 	if strings.HasPrefix(name, baselineName) {
 		binary = d.baseline
@@ -206,11 +224,11 @@ func (d formatsRun) start(ctx context.Context, name string) (*localServer, error
 		return s, s.runWithStorage(ctx, "--storage.backend=embedded", "--storage.dir=data")
 	}
 	s.data, s.iggyPID, s.metrics = d.iggy.dir, d.iggy.pid, "http://"+admin.Address+"/metrics"
-	iggy := d.iggy.addr
-	if d.relay != nil {
-		iggy = d.relay.address()
+	stream := &iggyStream{address: d.iggyAddress(), name: newTopicName()}
+	if strings.Contains(d.iggy.shown, " 0.10.") { // the SDK speaks to no earlier server
+		s.stream = stream
 	}
-	return s, s.runGateway(ctx, iggy, newTopicName())
+	return s, s.runGateway(ctx, stream.address, stream.name)
 }
 
 // zstdBatches produces JSON records, measures their files, and has one consumer read them when they are not cached.
@@ -228,7 +246,7 @@ func zstdBatches(label string, batch int) func(comparison, context.Context, *tar
 		if err := warmMemory(ctx, t, d.options, bytes); err != nil {
 			return err
 		}
-		produced, stored, err := fill(ctx, t, topic, franzClient{}, w, int64(len(events)), 1)
+		produced, stored, err := fill(ctx, t, topic, t.clientOr(franzClient{}), w, int64(len(events)), 1)
 		if err != nil {
 			return err
 		}
@@ -236,14 +254,16 @@ func zstdBatches(label string, batch int) func(comparison, context.Context, *tar
 		if t.awaitIdle(ctx); t.data != "" {
 			put("disk for "+label, "B/B", float64(fileSizesIn(t.data).growthSince(before))/float64(bytes))
 		}
-		filler, err := evictCache(ctx, t, d.options)
-		if err != nil {
-			return err
+		if t.kind == kafkaServer {
+			filler, err := evictCache(ctx, t, d.options)
+			if err != nil {
+				return err
+			}
+			defer filler.drop(ctx)
 		}
-		defer filler.drop(ctx)
 		t.awaitIdle(ctx)
 		putIggyTraffic := d.meterIggy(t)
-		consumed, err := phase{setup: franzClient{}.consumer, shares: assign(stored, 1)}.measure(ctx, t, w)
+		consumed, err := phase{setup: t.clientOr(franzClient{}).consumer, shares: assign(stored, 1)}.measure(ctx, t, w)
 		if err == nil {
 			consumed.putPerMB("read uncached "+label, bytes, put)
 			putIggyTraffic("read uncached "+label, bytes, put)
@@ -316,7 +336,7 @@ func (d comparison) printFormats(out io.Writer, rep *report) {
 	pairs := slices.DeleteFunc([][2]string{
 		{batchName, recordName}, {batchName, baselineBatchName}, {batchName, embeddedName}, {batchName, kafkaName},
 		{recordName, baselineName}, {recordName, kafkaName}, {baselineBatchName, kafkaName}, {embeddedName, kafkaName},
-		{embeddedName, baselineEmbeddedName},
+		{embeddedName, baselineEmbeddedName}, {batchName, apacheName}, {recordName, apacheName}, {recordName, nativeName},
 	}, func(pair [2]string) bool { return absent(pair[0]) || absent(pair[1]) })
 	fmt.Fprintf(tab, "figure\tunit\t%s", strings.Join(targets, "\t"))
 	for _, pair := range pairs {

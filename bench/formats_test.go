@@ -12,6 +12,7 @@ import (
 
 	"github.com/iggykafka/gateway/app"
 	"github.com/iggykafka/gateway/app/gatewaytest"
+	"github.com/iggykafka/gateway/core/backend/iggy/iggytest"
 )
 
 // The rows work on little load, with the embedded store as their only target.
@@ -24,13 +25,29 @@ func TestFormatRows(t *testing.T) {
 	got := map[string]float64{}
 	rows, err := formatsRun{comparison: d}.selectedRows()
 	require.NoError(t, err)
-	for _, row := range rows {
-		require.NoError(t, row.run(d, t.Context(), on, func(figure, _ string, v float64) { got[figure] = v }), row.name)
-	}
-	for _, figure := range []string{"produce zstd 1 MB", "read uncached zstd 1 MB", "produce zstd 16 KiB", "produce 100 B acks=all", usualBacklog.name, "transaction p50"} {
+	put := func(*target) sink { return func(figure, _ string, v float64) { got[figure] = v } }
+	require.NoError(t, d.round(t.Context(), "round 1", rows, []*target{on}, 0, put))
+	for _, figure := range []string{"produce zstd 1 MB", "read uncached zstd 1 MB", "produce zstd 16 KiB", "produce 100 B acks=all", usualBacklog.name,
+		"offset commits of one group", "transaction p50"} {
 		require.Positive(t, got[figure], figure)
 	}
 	require.InDelta(t, 0.2, got["disk for zstd 1 MB"], 0.15, "the records are stored compressed")
+}
+
+func TestFormatRowsWithoutAGateway(t *testing.T) {
+	iggy := iggytest.StandIn(t, iggytest.At(iggytest.V010))
+	d := formatsRun{comparison: comparison{options: defaults(), iggy: &localServer{target: &target{addr: iggy.Address()}}}, fsync: true}
+	d.partition, d.bytes, d.duration, d.backlog, d.age, d.java = 2, 64<<10, 10*time.Millisecond, 64<<10, 0, "unused"
+	on, err := d.nativeTarget(t.Context())
+	require.NoError(t, err)
+	got := map[string]float64{}
+	put := func(*target) sink { return func(figure, _ string, v float64) { got[figure] = v } }
+	require.NoError(t, d.round(t.Context(), "round 1", formatRows, []*target{on}, 0, put))
+	for _, figure := range []string{"read uncached zstd 1 MB", "consume 1 KiB acks=all", usualBacklog.name, "offset commits of one group",
+		"native write to consumer p50", "produce with Java to 12 partitions"} {
+		require.Positive(t, got[figure], figure)
+	}
+	require.NotContains(t, got, "transaction p50")
 }
 
 func TestFlagDecidesWhetherGatewaysSync(t *testing.T) {

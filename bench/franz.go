@@ -27,11 +27,7 @@ func (franzClient) producer(_ context.Context, t *target, w workload, shares []s
 	if err != nil {
 		return worker{}, err
 	}
-	value := w.value
-	if value == nil {
-		random := randomBytes(w.size)
-		value = func(int64) []byte { return random }
-	}
+	value := w.values()
 	return worker{close: cl.Close, run: func(ctx context.Context) error {
 		return produceAll(ctx, cl, totalRecords(shares), func(i int64) *kgo.Record { return &kgo.Record{Value: value(i)} })
 	}}, nil

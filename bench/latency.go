@@ -3,7 +3,6 @@ package main
 import (
 	"cmp"
 	"context"
-	"encoding/binary"
 	"fmt"
 	"time"
 
@@ -23,52 +22,69 @@ func latency(ctx context.Context, t *target, o options, put sink) error {
 		return err
 	}
 	defer topic.drop(ctx)
-	consumer, err := t.client(kgo.ConsumeTopics(topic.name), kgo.FetchMaxWait(fetchMaxWait))
+	ends, err := openTail(ctx, t, topic.name, false)
 	if err != nil {
 		return err
 	}
-	defer consumer.Close()
-	producer, err := t.client(kgo.DefaultProduceTopic(topic.name), kgo.ProducerLinger(0))
-	if err != nil {
-		return err
-	}
-	defer producer.Close()
-
+	defer ends.close()
 	ctx, cancel := context.WithTimeout(ctx, o.duration+30*time.Second)
 	defer cancel()
 	// The first record opens the connections and gets a producer ID, so it is not measured.
-	if err := cmp.Or(producer.ProduceSync(ctx, &kgo.Record{}).FirstErr(), consumer.PollFetches(ctx).Err()); err != nil {
+	if _, err := ends.delays(ctx, o.rate, 1); err != nil {
 		return err
 	}
-	group, ctx := errgroup.WithContext(ctx)
-	ms := make([]float64, 0, n)
-	group.Go(func() error {
-		for len(ms) < n {
-			fetches := consumer.PollFetches(ctx)
-			if err := fetches.Err(); err != nil {
-				return err
-			}
-			now := time.Now().UnixNano()
-			fetches.EachRecord(func(r *kgo.Record) {
-				ms = append(ms, float64(now-int64(binary.BigEndian.Uint64(r.Value)))/1e6)
-			})
-		}
-		return nil
-	})
-	group.Go(func() error {
-		return producePaced(ctx, producer, o.rate, n, func(_ int, due time.Time) *kgo.Record {
-			value := make([]byte, 1<<10)
-			binary.BigEndian.PutUint64(value, uint64(due.UnixNano()))
-			return &kgo.Record{Value: value}
-		})
-	})
-	if err := group.Wait(); err != nil {
+	ms, err := ends.delays(ctx, o.rate, n)
+	if err != nil {
 		return err
 	}
 	for _, p := range []float64{0.5, 0.99, 0.999} {
 		put(fmt.Sprintf("end to end p%v at %d/s", p*100, o.rate), "ms", percentile(ms, p))
 	}
 	return nil
+}
+
+// nativeLatency measures the time from a native client's send to a consumer: first alone, and then while a Kafka
+// producer writes to the topic's other partition.
+func nativeLatency(ctx context.Context, t *target, o options, put sink) error {
+	const nativeRate, kafkaRate = 37, 200 // the first is prime, so that the sends fall between a server's polls evenly
+	topic, err := freshTopic(ctx, t, 2)
+	if err != nil {
+		return err
+	}
+	defer topic.drop(ctx)
+	ends, err := openTail(ctx, t, topic.name, true)
+	if err != nil {
+		return err
+	}
+	defer ends.close()
+	ctx, cancel := context.WithTimeout(ctx, 2*o.duration+30*time.Second)
+	defer cancel()
+	if _, err := ends.delays(ctx, nativeRate, 1); err != nil {
+		return err
+	}
+	measure := func(figure string) error {
+		ms, err := ends.delays(ctx, nativeRate, 1+int(o.duration.Seconds()*nativeRate))
+		if err == nil {
+			put(figure, "ms", percentile(ms, 0.5))
+		}
+		return err
+	}
+	if err := measure("native write to consumer p50"); err != nil || t.kind == bareIggy {
+		return err
+	}
+	producer, err := manualProducer(t, topic)
+	if err != nil {
+		return err
+	}
+	defer producer.Close()
+	var group errgroup.Group
+	group.Go(func() error { return measure("native write to consumer p50, beside Kafka writes") })
+	group.Go(func() error {
+		return producePaced(ctx, producer, kafkaRate, int(o.duration.Seconds()*kafkaRate), func(int, time.Time) *kgo.Record {
+			return &kgo.Record{Partition: 1, Value: make([]byte, smallRecord)}
+		})
+	})
+	return group.Wait()
 }
 
 // pacedRecords returns the number of records that -rate and -duration ask for.

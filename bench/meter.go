@@ -116,7 +116,7 @@ func ownCPU() time.Duration {
 func (t *target) awaitIdle(ctx context.Context) {
 	const window, limit = 50 * time.Millisecond, 30 * time.Second
 	used := func() time.Duration { return t.cpu() + processCPU(t.iggyPID) }
-	for begin := time.Now(); t.pid != 0 && time.Since(begin) < limit; {
+	for begin := time.Now(); (t.pid != 0 || t.iggyPID != 0) && time.Since(begin) < limit; {
 		if before := used(); !wait(ctx, window) || used()-before < window/5 {
 			return
 		}

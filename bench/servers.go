@@ -105,6 +105,9 @@ func (b *tailBuffer) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
+// The credentials of Iggy's root user. The fake server of the tests has the same.
+const iggyUser, iggyPassword = "iggy", "iggy-secret"
+
 // startIggy starts a server with one shard that writes each send before it acknowledges it.
 func startIggy(ctx context.Context, binary string) (*localServer, error) {
 	s, err := newLocalServer("Iggy", binary)
@@ -125,7 +128,7 @@ func startIggy(ctx context.Context, binary string) (*localServer, error) {
 		system = append(system, "SHARDING_PIN_CORES=false")
 	}
 	s.cmd.Env = []string{
-		"IGGY_ROOT_USERNAME=iggy", "IGGY_ROOT_PASSWORD=iggy", "IGGY_TCP_ADDRESS=" + s.addr,
+		"IGGY_ROOT_USERNAME=" + iggyUser, "IGGY_ROOT_PASSWORD=" + iggyPassword, "IGGY_TCP_ADDRESS=" + s.addr,
 		"IGGY_HTTP_ENABLED=false", "IGGY_QUIC_ENABLED=false", "IGGY_WEBSOCKET_ENABLED=false",
 		"IGGY_PERSONAL_ACCESS_TOKEN_CLEANER_ENABLED=false", // that of Iggy 0.9 panics at the first expired token
 	}
@@ -141,7 +144,7 @@ func internalStream(stream string) string { return stream + "-internal" }
 
 // runGateway is run for a gateway on Iggy.
 func (s *localServer) runGateway(ctx context.Context, iggy, stream string) error {
-	return s.runWithStorage(ctx, "--storage.backend", "iggy", "--iggy.address", iggy, "--iggy.username", "iggy", "--iggy.password", "iggy",
+	return s.runWithStorage(ctx, "--storage.backend", "iggy", "--iggy.address", iggy, "--iggy.username", iggyUser, "--iggy.password", iggyPassword,
 		"--iggy.stream", stream, "--iggy.internal_stream", internalStream(stream))
 }
 

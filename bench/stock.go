@@ -8,9 +8,20 @@ import (
 	"strconv"
 )
 
-const stockValue = 1 << 10
+const (
+	stockValue = 1 << 10
+	// javaWarmUp is how many unreported records let a JVM compile its producer.
+	javaWarmUp = 100_000
+)
 
-// stockRate matches the rate in the output of kafka-producer-perf-test. The last one is that of the whole run.
+// stockProducer is a program that takes the arguments of kafka-producer-perf-test.
+type stockProducer struct {
+	name, program string
+	batch         int   // its default limit for a batch, in bytes
+	warmUp        int64 // the records that it sends first
+}
+
+// stockRate matches the rate in the output of kafka-producer-perf-test. The last one is that of all records after the warm-up.
 var stockRate = regexp.MustCompile(`(?s).* ([\d.]+) records/sec`)
 
 // stock measures other producers than franz-go, with their default settings.
@@ -18,11 +29,19 @@ func stock(ctx context.Context, t *target, o options, put sink) error {
 	if o.java == "" && o.librdkafka == "" {
 		return errors.New("-java or -librdkafka is required")
 	}
-	for _, client := range []struct{ name, program string }{{"Java", o.java}, {"librdkafka", o.librdkafka}} {
+	records := max(o.bytes/stockValue, 1)
+	for _, client := range []stockProducer{
+		{name: "Java", program: o.java, batch: networkBatch, warmUp: min(records, javaWarmUp)},
+		{name: "librdkafka", program: o.librdkafka, batch: defaults().batch},
+	} {
 		if client.program == "" {
 			continue
 		}
-		rate, err := runStock(ctx, t, o, client.program)
+		measure := client.run
+		if t.kind == bareIggy {
+			measure = client.limit
+		}
+		rate, err := measure(ctx, t, o, records)
 		if err != nil {
 			return fmt.Errorf("%s: %w", client.name, err)
 		}
@@ -31,16 +50,25 @@ func stock(ctx context.Context, t *target, o options, put sink) error {
 	return nil
 }
 
-// runStock runs a program that takes the arguments of kafka-producer-perf-test, and returns its records per second.
-func runStock(ctx context.Context, t *target, o options, program string) (float64, error) {
+// limit returns the records per second of a native client with batches of the same size.
+func (p stockProducer) limit(ctx context.Context, t *target, o options, records int64) (float64, error) {
+	produced, _, err := writeAndRead(ctx, t, o, nativeClient{}, workload{size: stockValue, batch: p.batch, acks: acksAll}, records)
+	return float64(records) / produced.elapsed.Seconds(), err
+}
+
+// run returns the program's records per second.
+func (p stockProducer) run(ctx context.Context, t *target, o options, records int64) (float64, error) {
 	topic, err := topicWithFiles(ctx, t, o.partition)
 	if err != nil {
 		return 0, err
 	}
 	defer topic.drop(ctx)
-	records := max(o.bytes/stockValue, 1)
-	producer, err := command(ctx, fmt.Sprintln(program, "--bootstrap-server", t.addr, "--topic", topic.name,
-		"--num-records", records, "--record-size", stockValue, "--throughput -1"))
+	records += p.warmUp
+	line := fmt.Sprintln(p.program, "--bootstrap-server", t.addr, "--topic", topic.name, "--num-records", records, "--record-size", stockValue, "--throughput -1")
+	if p.warmUp > 0 {
+		line += fmt.Sprint("--warmup-records ", p.warmUp)
+	}
+	producer, err := command(ctx, line)
 	if err != nil {
 		return 0, err
 	}

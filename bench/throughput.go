@@ -17,7 +17,7 @@ func throughput(ctx context.Context, t *target, o options, put sink) error {
 			label := fmt.Sprintf("%s acks=%s", bytesText(size), acks)
 			n := max(1, min(o.bytes/int64(size), o.records))
 			w := workload{size: size, batch: o.batch, acks: acksValues[acks]}
-			produced, consumed, err := writeAndRead(ctx, t, o, franzClient{}, w, n)
+			produced, consumed, err := writeAndRead(ctx, t, o, t.clientOr(franzClient{}), w, n)
 			if err != nil {
 				return fmt.Errorf("%s: %w", label, err)
 			}

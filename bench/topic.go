@@ -20,8 +20,10 @@ const partitionsPerRequest = 5000
 type topic struct {
 	name       string
 	partitions int
-	client     *kgo.Client
-	admin      *kadm.Client
+	// A topic has either native, or else client and admin.
+	client *kgo.Client
+	admin  *kadm.Client
+	native *nativeTopic
 }
 
 var topicNumber atomic.Int64
@@ -33,6 +35,9 @@ func newTopicName() string {
 // freshTopic creates a topic and waits until all its partitions have leaders. A broker
 // responds before that, and then loses what is sent with acks=0.
 func freshTopic(ctx context.Context, t *target, partitions int) (*topic, error) {
+	if t.kind != kafkaServer {
+		return t.stream.createTopic(ctx, partitions)
+	}
 	return createTopic(ctx, t, partitions, (*topic).grow)
 }
 
@@ -87,6 +92,9 @@ func (t *topic) resize(ctx context.Context, partitions int) error {
 
 // ends returns the log end offset of each partition.
 func (t *topic) ends(ctx context.Context) ([]int64, error) {
+	if t.native != nil {
+		return t.native.counts(ctx)
+	}
 	return t.offsets(ctx, t.admin.ListEndOffsets)
 }
 
@@ -136,6 +144,10 @@ func (t *topic) awaitRecords(ctx context.Context, n int64) ([]int64, error) {
 // drop deletes the topic, also after an interrupt. A server that is gone keeps it.
 func (t *topic) drop(ctx context.Context) {
 	ctx = context.WithoutCancel(ctx)
+	if t.native != nil {
+		t.native.drop(ctx)
+		return
+	}
 	_ = retry(ctx, func() error {
 		_, err := t.admin.DeleteTopic(ctx, t.name)
 		if errors.Is(err, kerr.UnknownTopicOrPartition) {

@@ -17,9 +17,17 @@ type workload struct {
 	batch int // maximum bytes of a batch
 	acks  int16
 
-	// Only franz-go supports these.
-	codec kgo.CompressionCodec
-	value func(i int64) []byte // nil: size random bytes
+	codec kgo.CompressionCodec // only for franzClient
+	value func(i int64) []byte // nil: size random bytes, which preparedClient always sends
+}
+
+// values returns the function that gives each record's value.
+func (w workload) values() func(i int64) []byte {
+	if w.value != nil {
+		return w.value
+	}
+	random := randomBytes(w.size)
+	return func(int64) []byte { return random }
 }
 
 // client is one way to produce and consume a workload. Its methods do the setup that is not to be measured.
@@ -32,6 +40,23 @@ type client interface {
 type worker struct {
 	run   func(context.Context) error
 	close func()
+}
+
+// workers run together.
+type workers []worker
+
+func (all workers) run(ctx context.Context) error {
+	group, ctx := errgroup.WithContext(ctx)
+	for _, one := range all {
+		group.Go(func() error { return one.run(ctx) })
+	}
+	return group.Wait()
+}
+
+func (all workers) close() {
+	for _, one := range all {
+		one.close()
+	}
 }
 
 // share is the number of records that a worker writes to a partition, or reads from its start.
@@ -114,23 +139,19 @@ type phase struct {
 
 // measure runs the workers concurrently and returns what they and the server used.
 func (p phase) measure(ctx context.Context, t *target, w workload) (usage, error) {
-	var workers []worker
+	var all workers
+	defer func() { all.close() }()
 	for _, shares := range p.shares {
 		one, err := p.setup(ctx, t, w, shares)
 		if err != nil {
 			return usage{}, err
 		}
-		defer one.close()
-		workers = append(workers, one)
+		all = append(all, one)
 	}
 	ctx, cancel := context.WithTimeout(ctx, 2*retryTimeout)
 	defer cancel()
-	group, ctx := errgroup.WithContext(ctx)
 	m := t.startMeter()
-	for _, one := range workers {
-		group.Go(func() error { return one.run(ctx) })
-	}
-	err := group.Wait()
+	err := all.run(ctx)
 	if err == nil && p.finish != nil {
 		err = p.finish()
 	}
