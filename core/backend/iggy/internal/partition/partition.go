@@ -79,6 +79,7 @@ func newPartition(env *shared, id backend.Partition, stats *topicStats) *Partiti
 		SparseOffsets: caps.SparseOffsets, DenseIfSynced: caps.DenseIfSynced, CrashKeepsOffsets: caps.CrashKeepsOffsets,
 		LastConnection: env.LastConnection, FailedReads: env.FailedReads, Clock: env.cfg.Clock, Bounds: b, Hidden: b.Hidden, Sizes: b.Sizes, Loss: p.loss,
 	}
+	b.Log = p.log
 	damage := &stored.Damage{
 		Partition: who, Hidden: b.Hidden, IggyLog: p.log, Salvager: remedy.salvager, Skipped: &env.skipped,
 	}

@@ -26,14 +26,14 @@ import (
 //
 // The readers of all other partitions use the known bounds without a request. The counts can conceal a change, such as
 // a write and a deletion of equal size. So a slow "sweep" also goes through the topics, requests the statistics of
-// each, and doubts the bounds that have not been polled for long.
+// each, and renews the bounds that have not been polled for long (see sweep.go).
 //
 // The more topics a stream has, the more a check costs, so large checks are paced by the bytes of their responses. An
 // "urgent" topic, whose end a consumer has reached, gets a far higher rate. The other, "routine" checks can wait,
 // because the consumers of those topics still have records to fetch.
 //
 // Three schedules thus work together. run decides when the next round begins. Within a round, due decides which topics
-// of each stream are checked. The sweep sends no request itself: it marks a topic, whose next check then does more.
+// of each stream are checked. The sweep marks a topic, whose next check then does more.
 
 const (
 	// MinPollInterval is the shortest time between two rounds of checks, which applies after a native client has
@@ -259,7 +259,9 @@ func (o *Poller) sweep(now time.Time) {
 	if u := o.followed[t]; now.Sub(u.sweptAt) >= SweepInterval {
 		u.sweptAt = now
 		o.followed[t] = u
-		t.sweep(now)
+		for _, p := range t.sweep(now) {
+			o.Tasks.Go(p.renewIfOld)
+		}
 	}
 }
 

@@ -28,17 +28,8 @@ import (
 //   - A "listing" is Iggy's list of a stream's topics. It has only the totals of each topic, whereas the topic
 //     statistics also have the numbers of each partition.
 //   - To "doubt" a bound is to make its next reader poll for it.
-//   - A "sweep" finds the changes that the counts conceal, such as a write and a deletion of equal size. It takes a few
-//     partitions in turn, and doubts their bounds that have not been polled for long.
 
 const (
-	// Each sweep of a topic looks at one partition, plus one for every sweepShare that the topic has, up to maxSwept.
-	sweepShare = 200
-	maxSwept   = 10
-	// A sweep doubts a bound whose last poll is at least sweepAge old. A poll for the start returns the whole first
-	// message, so the start may be older by another sweepAge for each sweepBytes of that message (startIsOld).
-	sweepAge   = 10 * logstart.MinTTL
-	sweepBytes = 1 << 10
 	// descriptionBytes is about the size of one partition in the topic statistics.
 	descriptionBytes = 40
 	// MinMisses is the least number of polls for bounds after which readers request the topic statistics; see misses.
@@ -153,16 +144,6 @@ func (t *Stats) watched() bool {
 // check is current, if a consumer has recently reached the end of a partition, or if one is waiting there.
 func (t *Stats) urgent(now time.Time) bool {
 	return !t.current.Load() || now.Sub(t.reachedAt) < Linger || t.watched()
-}
-
-// sweep makes the next check request the topic statistics, and doubts the old bounds of the next few partitions.
-func (t *Stats) sweep(now time.Time) {
-	t.statsDue = true
-	partitions := t.partitions()
-	for range min(1+len(partitions)/sweepShare, maxSwept, len(partitions)) {
-		t.sweptTo = (t.sweptTo + 1) % len(partitions)
-		partitions[t.sweptTo].doubtIfOld(now)
-	}
 }
 
 // check doubts the partitions that have changed. listed is the topic's entry in a listing that was requested at began,
