@@ -4,6 +4,7 @@
 # Repeats the figures of docs/performance.md and bench/README.md, and prints bench's tables. It starts all servers
 # itself, on loopback, with their data in TMPDIR. Kafka takes the ports 19092 to 19094, one gateway 19095, and one Iggy 19096.
 #
+#   peers       both formats on Iggy beside Kafka, a native client, and Apache's gateway if APACHE_GATEWAY names it
 #   defaults    throughput and latency with every server's default settings, so that only the gateways call fsync
 #   paced       its load of 1 KiB records alone, to be run with the TCP congestion control BBR
 #   backlog     franz-go and Java read four kinds of backlog from the embedded store and Kafka
@@ -36,7 +37,7 @@
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
-all=(defaults paced backlog stock unsynced waits upkeep production clients rarer growth noise volume network failover footprint codec partitions backup validated filtered)
+all=(peers defaults paced backlog stock unsynced waits upkeep production clients rarer growth noise volume network failover footprint codec partitions backup validated filtered)
 parts=("$@")
 [ $# -gt 0 ] || parts=("${all[@]}")
 for part in "${parts[@]}"; do
@@ -51,6 +52,7 @@ rounds=${ROUNDS:-4}
 many_rounds=$((2 * rounds))
 few_rounds=$((rounds / 2 + 1))
 java=$KAFKA_HOME/bin/kafka-producer-perf-test.sh
+cold_java=(-java "$java" -java-warmup 0)
 gateway=${GATEWAY:-$PWD/bin/kafka-gateway}
 
 # running has the processes of the current part, the latest first.
@@ -132,6 +134,17 @@ operations() {
 # In the parts defaults and production it comes first, because its many small requests also warm Kafka up.
 # A large load has too few Fetch requests for the JVM to compile their code.
 
+peers() {
+	start_kafka "$work/kafka-peers"
+	local compare=(formats 'batch,record,apache,native' -kafka 127.0.0.1:19092)
+	"${compare[@]}" -only latency,commits -warmup 4
+	"${compare[@]}" -only native-latency -warmup 0
+	"${compare[@]}" -only 1k -bytes 320000000
+	"${compare[@]}" -only zstd-1m -bytes 80000000
+	"${compare[@]}" -only backlog -age 30s
+	"${compare[@]}" -only stock-1,stock-12 -warmup 1 -bytes 50000000 -java "$java"
+}
+
 defaults() {
 	start_kafka "$work/kafka-defaults"
 	local compare=(formats 'embedded,batch,record' -kafka 127.0.0.1:19092)
@@ -171,7 +184,7 @@ upkeep() {
 stock() {
 	start_kafka "$work/kafka-stock"
 	local compare=(formats 'embedded,batch,record' -kafka 127.0.0.1:19092)
-	"${compare[@]}" -warmup 1 -only stock-1,stock-12 -bytes 150000000 -java "$java" -rounds "$few_rounds"
+	"${compare[@]}" -warmup 1 -only stock-1,stock-12 -bytes 150000000 "${cold_java[@]}" -rounds "$few_rounds"
 	"${compare[@]}" -warmup 1 -only stock-1,stock-12 -bytes 250000000 -librdkafka 'python3 bench/librdkafka-perf-test.py'
 }
 
@@ -186,7 +199,7 @@ unsynced() {
 	local compare=(formats embedded -gateway "$(gateway_with unsynced --storage.sync=false)" -baseline "$gateway" -servers 'embedded,baseline-embedded')
 	"${compare[@]}" -only latency,transactions
 	"${compare[@]}" -only 1k -bytes 512000000
-	"${compare[@]}" -only stock-1 -bytes 150000000 -java "$java" -rounds "$few_rounds"
+	"${compare[@]}" -only stock-1 -bytes 150000000 "${cold_java[@]}" -rounds "$few_rounds"
 	"${compare[@]}" -only stock-12 -bytes 250000000 -librdkafka 'python3 bench/librdkafka-perf-test.py'
 }
 
@@ -264,7 +277,7 @@ noise() {
 	local twins=(-fsync=false -baseline "$gateway" -servers 'embedded,baseline-embedded')
 	formats embedded "${twins[@]}" -only 1k -bytes 512000000
 	formats embedded "${twins[@]}" -only zstd-16k -bytes 80000000 -rounds "$many_rounds"
-	formats embedded "${twins[@]}" -only stock-12 -bytes 150000000 -java "$java" -rounds "$few_rounds"
+	formats embedded "${twins[@]}" -only stock-12 -bytes 150000000 "${cold_java[@]}" -rounds "$few_rounds"
 	formats embedded "${twins[@]}" -only stock-12 -bytes 250000000 -librdkafka 'python3 bench/librdkafka-perf-test.py'
 	formats embedded "${twins[@]}" -only latency
 	operations "${twins[@]}" -only produce,produce-light,fanout
@@ -278,7 +291,7 @@ volume() {
 	local compare=(formats 'embedded,batch' -kafka 127.0.0.1:19092 -warmup 1)
 	TMPDIR=$mounted "${compare[@]}" -only 1k -bytes 100000000
 	TMPDIR=$mounted "${compare[@]}" -only latency
-	TMPDIR=$mounted "${compare[@]}" -only stock-1,stock-12 -bytes 40000000 -java "$java" -rounds "$few_rounds"
+	TMPDIR=$mounted "${compare[@]}" -only stock-1,stock-12 -bytes 40000000 "${cold_java[@]}" -rounds "$few_rounds"
 	start gateway 'is ready on' "$gateway" --listen 127.0.0.1:19095 --admin.listen= --log.level warn \
 		--storage.dir "$mounted/gateway"
 	"$bench" -warmup 0 -rounds 3 -only overload -bystanders -clients 4 -partitions 1000 -offered 20,80 -duration 8s 127.0.0.1:19095
@@ -287,7 +300,7 @@ volume() {
 network() {
 	formats batch -delay 2ms -only 1k -bytes 160000000
 	formats batch -delay 2ms -only latency,transactions
-	formats batch -delay 2ms -only stock-1 -bytes 64000000 -java "$java" -rounds "$few_rounds"
+	formats batch -delay 2ms -only stock-1 -bytes 64000000 "${cold_java[@]}" -rounds "$few_rounds"
 }
 
 codec() {
@@ -323,6 +336,8 @@ start_backend() {
 	local storage=(--storage.dir "$2" --storage.sync=false)
 	if [ "$1" = iggy ]; then
 		storage=(--storage.backend iggy --iggy.address 127.0.0.1:19096 --iggy.durability write)
+		mkdir -p "$2"
+		IGGY_PATH=$2 scripts/repair-iggy-0.10.sh "$2"
 		start iggy 'server running' IGGY_ROOT_USERNAME=iggy IGGY_ROOT_PASSWORD=iggy IGGY_TCP_ADDRESS=127.0.0.1:19096 \
 			IGGY_HTTP_ENABLED=false IGGY_QUIC_ENABLED=false IGGY_WEBSOCKET_ENABLED=false IGGY_PATH="$2" \
 			IGGY_LOGGING_FILE_ENABLED=false IGGY_SHARDING_CPU_ALLOCATION=1 IGGY_SHARDING_PIN_CORES=false \

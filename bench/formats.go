@@ -91,6 +91,7 @@ func runFormats(ctx context.Context, args []string, out io.Writer) error {
 	flags.IntVar(&d.rate, "rate", d.rate, "records per second, for latency")
 	flags.DurationVar(&d.duration, "duration", 2*time.Second, "duration of the latencies, commits and transactions")
 	flags.StringVar(&d.java, "java", "", "command of Kafka's producer benchmark, such as kafka-producer-perf-test.sh, for stock-1 and stock-12")
+	d.addJavaWarmUpFlag(flags)
 	flags.StringVar(&d.librdkafka, "librdkafka", "", "command with the same arguments, such as 'python3 bench/librdkafka-perf-test.py'")
 	flags.DurationVar(&d.delay, "delay", 0, "delay of Iggy's responses to the gateways")
 	limit := flags.Duration("limit", 15*time.Minute, "time after which bench stops and prints the figures that it has")

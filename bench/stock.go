@@ -3,16 +3,17 @@ package main
 import (
 	"context"
 	"errors"
+	"flag"
 	"fmt"
 	"regexp"
 	"strconv"
 )
 
-const (
-	stockValue = 1 << 10
-	// javaWarmUp is how many unreported records let a JVM compile its producer.
-	javaWarmUp = 100_000
-)
+const stockValue = 1 << 10
+
+func (o *options) addJavaWarmUpFlag(flags *flag.FlagSet) {
+	flags.Int64Var(&o.javaWarmUp, "java-warmup", o.javaWarmUp, "unreported records with which Java's producer warms its JVM up")
+}
 
 // stockProducer is a program that takes the arguments of kafka-producer-perf-test.
 type stockProducer struct {
@@ -31,7 +32,7 @@ func stock(ctx context.Context, t *target, o options, put sink) error {
 	}
 	records := max(o.bytes/stockValue, 1)
 	for _, client := range []stockProducer{
-		{name: "Java", program: o.java, batch: networkBatch, warmUp: min(records, javaWarmUp)},
+		{name: "Java", program: o.java, batch: networkBatch, warmUp: min(records, max(o.javaWarmUp, 0))},
 		{name: "librdkafka", program: o.librdkafka, batch: defaults().batch},
 	} {
 		if client.program == "" {
