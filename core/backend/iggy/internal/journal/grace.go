@@ -30,8 +30,20 @@ type terms struct {
 // can read them.
 func (s *state) terms() (t terms, ok bool) {
 	value, _ := s.content.Get(graceKey)
-	ok = json.Unmarshal(value, &t) == nil && t.Owner == s.owner
-	return t, ok
+	last := s.lastTerms.Load()
+	if last == nil || last.stored != string(value) {
+		last = &decodedTerms{stored: string(value)}
+		last.readable = json.Unmarshal(value, &last.terms) == nil
+		s.lastTerms.Store(last)
+	}
+	return last.terms, last.readable && last.terms.Owner == s.owner
+}
+
+// decodedTerms saves each commit from decoding the terms twice.
+type decodedTerms struct {
+	stored   string
+	terms    terms
+	readable bool
 }
 
 // SlowWrite returns how long the owner's writes to a journal take, or 0 unless they have recently been

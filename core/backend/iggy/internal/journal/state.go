@@ -2,6 +2,7 @@ package journal
 
 import (
 	"fmt"
+	"sync/atomic"
 
 	"github.com/google/uuid"
 )
@@ -28,7 +29,8 @@ type state struct {
 
 	// content is nil while the owner writes a generation's initial content, which
 	// it already has in memory.
-	content *live
+	content   *live
+	lastTerms atomic.Pointer[decodedTerms]
 
 	seq     uint64              // the owner's highest sequence number
 	missing map[uint64]struct{} // lower ones not seen yet
