@@ -209,7 +209,8 @@ func (d formatsRun) start(ctx context.Context, name string) (*localServer, error
 		return nil, err
 	}
 	s.admin, s.cmd.Args = admin, append(s.cmd.Args, "--admin.listen", admin.Address)
-	if name == batchName || name == baselineBatchName {
+	batches := name == batchName || name == baselineBatchName
+	if batches {
 		s.cmd.Args = append(s.cmd.Args, "--iggy.format=batch")
 	}
 	s.cmd.Args = append(s.cmd.Args, d.gatewayFlags...)
@@ -226,7 +227,7 @@ func (d formatsRun) start(ctx context.Context, name string) (*localServer, error
 	}
 	s.data, s.iggyPID, s.metrics = d.iggy.dir, d.iggy.pid, "http://"+admin.Address+"/metrics"
 	stream := &iggyStream{address: d.iggyAddress(), name: newTopicName()}
-	if strings.Contains(d.iggy.shown, " 0.10.") { // the SDK speaks to no earlier server
+	if !batches && strings.Contains(d.iggy.shown, " 0.10.") { // the SDK speaks to no earlier server
 		s.stream = stream
 	}
 	return s, s.runGateway(ctx, stream.address, stream.name)
