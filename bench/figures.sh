@@ -137,7 +137,7 @@ operations() {
 peers() {
 	start_kafka "$work/kafka-peers"
 	local compare=(formats 'batch,record,apache,native' -kafka 127.0.0.1:19092)
-	"${compare[@]}" -only latency,commits -warmup 4
+	"${compare[@]}" -only latency,commits -warmup 12
 	"${compare[@]}" -only native-latency -warmup 0
 	"${compare[@]}" -only 1k -bytes 320000000
 	"${compare[@]}" -only zstd-1m -bytes 80000000

@@ -124,7 +124,7 @@ func (n *nativeTopic) drop(ctx context.Context) {
 	n.close()
 }
 
-// nativeClient shows the limit of a gateway. It has a session for each partition, and compresses nothing.
+// nativeClient does without a gateway. It has a session for each partition, and compresses nothing.
 type nativeClient struct{}
 
 func (nativeClient) producer(ctx context.Context, t *target, w workload, shares []share) (worker, error) {

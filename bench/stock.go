@@ -40,7 +40,7 @@ func stock(ctx context.Context, t *target, o options, put sink) error {
 		}
 		measure := client.run
 		if t.kind == bareIggy {
-			measure = client.limit
+			measure = client.natively
 		}
 		rate, err := measure(ctx, t, o, records)
 		if err != nil {
@@ -51,8 +51,8 @@ func stock(ctx context.Context, t *target, o options, put sink) error {
 	return nil
 }
 
-// limit returns the records per second of a native client with batches of the same size.
-func (p stockProducer) limit(ctx context.Context, t *target, o options, records int64) (float64, error) {
+// natively returns the records per second of a native client with batches of the same size.
+func (p stockProducer) natively(ctx context.Context, t *target, o options, records int64) (float64, error) {
 	produced, _, err := writeAndRead(ctx, t, o, nativeClient{}, workload{size: stockValue, batch: p.batch, acks: acksAll}, records)
 	return float64(records) / produced.elapsed.Seconds(), err
 }
