@@ -4,6 +4,7 @@ import (
 	"context"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -69,7 +70,7 @@ func TestEveryLoadThatWritesMuchWarmsTheMemory(t *testing.T) {
 	d.bytes = 2 * smallLoad
 	d.java = "false"
 	for _, row := range formatRows {
-		if row.name == "latency" || row.name == "transactions" || row.name == "backlog" { // they time no large write
+		if slices.Contains([]string{"latency", "native-latency", "commits", "transactions", "backlog"}, row.name) { // they time no large write
 			continue
 		}
 		ctx, cancel := context.WithCancel(t.Context())
