@@ -174,6 +174,8 @@ type Watcher interface {
 	// Arrived reports a log end offset. If it returns false, the driver pauses before it watches the topic again, so
 	// that the caller's own writes cause few requests.
 	Arrived(partition uint32, end uint64) bool
+	// Awaited reports by how many the partitions in waiting polls have grown or shrunk.
+	Awaited(delta int)
 }
 
 // Peers lists the connections of a server. The journal uses it to take over from a

@@ -19,6 +19,8 @@ type watcher chan uint64
 
 func (watcher) Ends() map[uint32]uint64 { return map[uint32]uint64{0: 1} }
 
+func (watcher) Awaited(int) {}
+
 func (w watcher) Arrived(_ uint32, end uint64) bool {
 	if end > 1 {
 		select {

@@ -291,6 +291,8 @@ func (e *ends) Ends() map[uint32]uint64 {
 	return map[uint32]uint64{0: e.known[0]}
 }
 
+func (*ends) Awaited(int) {}
+
 func (e *ends) Arrived(partition uint32, end uint64) bool {
 	e.mu.Lock()
 	defer e.mu.Unlock()

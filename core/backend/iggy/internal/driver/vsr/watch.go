@@ -90,7 +90,9 @@ func (w *nodeWatch) wait(ctx context.Context) time.Duration {
 	if len(targets) == 0 {
 		return quietInterval
 	}
+	w.watcher.Awaited(len(targets))
 	table, err := w.node.Wait(ctx, codec.Wait(w.topic.Stream, w.topic.Name, targets, waitTime), waitTime)
+	w.watcher.Awaited(-len(targets))
 	if code := driver.Code(err); code == ierror.NotPrimaryCode || code == ierror.HistoryUnavailableCode {
 		for id, r := range used { // the response does not say which route is out of date
 			topic.fail(id, r)

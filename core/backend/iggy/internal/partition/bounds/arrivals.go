@@ -11,7 +11,8 @@ import (
 )
 
 // Some servers announce new messages: they hold a poll of a topic until one of its partitions grows. That only wakes
-// readers sooner. The poller's checks still find whatever is not announced.
+// readers sooner. The poller's checks still find whatever is not announced, but are rarer while such polls cover all
+// followed partitions of a stream.
 //
 // The gateway's own messages end such a poll too, and a new poll after each would double its requests. So where only
 // the gateway writes, a busy partition is left out of the poll, and any other own message is followed by a pause.
@@ -24,6 +25,9 @@ const (
 	sharedFor = time.Minute
 	// maxEagerPartitions is the most partitions for which a poll is cheap enough to follow each own message.
 	maxEagerPartitions = 100
+	// awaitedInterval is the time between two checks while waiting polls cover a stream. It is below a second, after which
+	// a send would first poll for an unconfirmed end.
+	awaitedInterval = 500 * time.Millisecond
 )
 
 // recentWrites has the times of a partition's latest writes.
@@ -75,6 +79,25 @@ func (t *Stats) Arrived(partition uint32, end uint64) bool {
 		return true
 	}
 	return len(partitions) <= maxEagerPartitions && slices.ContainsFunc(partitions, func(p *Tracker) bool { return p.shared(now) })
+}
+
+// Awaited implements driver.Watcher.
+func (t *Stats) Awaited(delta int) { t.awaited.Add(int64(delta)) }
+
+// canWait reports whether the server would announce any message of the topic, and its last check is recent.
+func (t *Stats) canWait(now time.Time) bool {
+	checkedAt := t.checkedAt.Load()
+	recent := t.current.Load() && checkedAt != nil && now.Sub(*checkedAt) < awaitedInterval
+	return recent && t.awaited.Load() >= int64(len(t.partitions()))
+}
+
+// unlessAwaited returns the topics of a stream that need a check. If all can wait, those are the ones that the sweep has
+// marked. Otherwise they are all, which one listing covers.
+func unlessAwaited(topics []*Stats, now time.Time) []*Stats {
+	if slices.ContainsFunc(topics, func(t *Stats) bool { return !t.canWait(now) }) {
+		return topics
+	}
+	return slices.DeleteFunc(topics, func(t *Stats) bool { return !t.statsDue })
 }
 
 // awaitedEnd returns the position at which to wait for a message, or false if the partition is left out.

@@ -174,7 +174,8 @@ func (o *Poller) run(ctx context.Context) {
 		native := false
 		for stream, topics := range streams {
 			p := paces[stream]
-			native = o.checkStream(ctx, stream, o.due(&p, stream, topics, began, longest)) || native
+			due := o.due(&p, stream, unlessAwaited(topics, began), began, longest)
+			native = o.checkStream(ctx, stream, due) || native
 			paces[stream] = p
 		}
 		interval = interval * 3 / 2

@@ -52,6 +52,8 @@ type Stats struct {
 	current atomic.Bool
 	// failed is true if the poller's last check has failed.
 	failed atomic.Bool
+	// awaited is the number of partitions in waiting polls; see arrivals.go.
+	awaited atomic.Int64
 	// checkedAt is when the last successful check began, or nil.
 	checkedAt atomic.Pointer[time.Time]
 	misses    misses
