@@ -35,6 +35,7 @@ type Driver struct {
 	lists          topicLists     // the lists of topics that the leader has confirmed; see leader.go
 	lastConnection atomic.Uint64
 	emptyLogs      emptyLogs
+	emptyChecks    emptyChecks
 	checks         sessionBudget  // limits password checks
 	stalls         *stallReporter // logs the partitions that stop committing
 	refusals       *refusals      // the partitions that server 0.10 does not serve

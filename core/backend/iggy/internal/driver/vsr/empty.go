@@ -41,11 +41,18 @@ func (s logSize) explains(from iggcon.PollingStrategy, count uint32, current uin
 // confirmEmpty checks an empty response against the partition's statistics. If they do not explain it, confirmEmpty
 // polls again, and returns driver.ErrFailedRead if the messages are still missing.
 func (d *Driver) confirmEmpty(ctx context.Context, p partition, from iggcon.PollingStrategy, count uint32, polled driver.Polled) (driver.Polled, error) {
-	lastConnection := d.LastConnection()
-	size, ok, clock := d.emptyLogs.get(p, lastConnection)
-	if ok && size.current == polled.Current && size.explains(from, count, polled.Current) {
+	var lastConnection, clock uint64
+	cached := func() bool {
+		lastConnection = d.LastConnection()
+		size, ok, now := d.emptyLogs.get(p, lastConnection)
+		clock = now
+		return ok && size.current == polled.Current && size.explains(from, count, polled.Current)
+	}
+	mustAsk, done := d.emptyChecks.await(ctx, p.topic, cached)
+	if !mustAsk {
 		return polled, nil
 	}
+	defer done()
 	ctx = driver.WithCause(ctx, driver.CauseEmptyCheck)
 	topic, size, err := d.describePartition(ctx, p)
 	if err != nil {
@@ -60,6 +67,7 @@ func (d *Driver) confirmEmpty(ctx context.Context, p partition, from iggcon.Poll
 		topic.Partitions, size = []iggcon.PartitionContract{stats}, logSize{stats.CurrentOffset, stats.MessagesCount}
 	}
 	d.emptyLogs.set(p.topic, topic.Partitions, lastConnection, clock)
+	done()
 	if size.explains(from, count, polled.Current) {
 		return polled, nil
 	}
