@@ -38,8 +38,7 @@ func (fs *fetchState) await(ctx context.Context, wait time.Duration) error {
 		select {
 		case <-grown:
 		case <-sessionWake:
-		case <-timer.C:
-			fs.poll(ctx)
+		case <-timer.C: // new records would have sent a signal, and the next Fetch finds any other change
 			return ctx.Err()
 		case <-parked.Done():
 			return ctx.Err()

@@ -101,7 +101,7 @@ func TestIdleWaitIsCheap(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := store("a")
 		answer(t, f, waiting(1, ask{"a", 0, 0, mib}))
-		require.Equal(t, 3, f.looks, "before the watch, after it, and at the end")
+		require.Equal(t, 2, f.looks, "before the watch, and after it")
 		require.Empty(t, f.reads)
 	})
 }
