@@ -181,3 +181,11 @@ func Count(runs []*Run) (n int) {
 	}
 	return n
 }
+
+// Size returns the number of bytes in runs.
+func Size(runs []*Run) (n int64) {
+	for _, r := range runs {
+		n += int64(len(r.Bytes))
+	}
+	return n
+}

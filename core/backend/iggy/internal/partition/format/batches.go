@@ -72,12 +72,16 @@ func (f *Batches) Place(run *driver.Run, header *record.Batch, at message.Mark) 
 
 func (*Batches) IsBatchFormat() bool { return true }
 
-func (f *Batches) Appended(truncations int, first, next message.Mark, bytes int64) {
+func (f *Batches) Appended(truncations int, first, next message.Mark, runs []*driver.Run) {
 	f.Bounds.ObserveTail(truncations, next, 0)
 	f.marks.addWritten(truncations, first)
 	if next.Offset > first.Offset { // otherwise it is filler, which has no offsets
-		f.sample(bytes, next.Offset-first.Offset)
+		f.sample(driver.Size(runs), next.Offset-first.Offset)
 	}
+}
+
+func (*Batches) SkipEarlier(_ context.Context, at message.Position, _ int64) message.Position {
+	return at
 }
 
 func (*Batches) SkipHidden(_ batchcache.View, at message.Position) message.Position { return at }

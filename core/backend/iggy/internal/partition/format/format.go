@@ -51,9 +51,9 @@ type Encoder interface {
 	// IsBatchFormat is true for Batches, whose messages count only at the position for which they were placed. If
 	// another message displaces a send, the writer has to read the log before it can plan the next one.
 	IsBatchFormat() bool
-	// Appended notes that a send of that many bytes is stored between the marks first and next. truncations is the
+	// Appended notes that the runs of a send are stored between the marks first and next. truncations is the
 	// log's TruncationCount when the send was planned.
-	Appended(truncations int, first, next message.Mark, bytes int64)
+	Appended(truncations int, first, next message.Mark, runs []*driver.Run)
 }
 
 // Locator translates between offsets and positions. Its methods may poll.
@@ -70,6 +70,8 @@ type Locator interface {
 	SurvivingEnd(ctx context.Context, end message.Position) (message.Mark, error)
 	// TimeFloor returns a position before which all timestamps are below ms, or 0.
 	TimeFloor(ctx context.Context, ms int64) (message.Position, error)
+	// SkipEarlier advances at past messages whose timestamps are below ms, where TimeFloor cannot.
+	SkipEarlier(ctx context.Context, at message.Position, ms int64) message.Position
 	// SkipHidden advances at past messages that compaction hides, as far as that is known without a poll.
 	SkipHidden(v batchcache.View, at message.Position) message.Position
 }
@@ -180,7 +182,7 @@ func Of(cfg *topicconfig.Config) Kind {
 	if cfg.BatchFormat {
 		return Kind{logend.ByMessage, func(d Deps) Format { return &Batches{Deps: d, refreshing: refresher{busy: part.NewMutex()}} }}
 	}
-	return Kind{logend.ByPosition, func(d Deps) Format { return &Records{d} }}
+	return Kind{logend.ByPosition, func(d Deps) Format { return &Records{Deps: d} }}
 }
 
 // Span returns the positions of the messages that hold the offsets from first up to, but excluding, next.

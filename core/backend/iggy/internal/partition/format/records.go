@@ -12,7 +12,10 @@ import (
 
 // Records is the Format that native clients share with Kafka clients. Every message is one record, and its position is
 // its offset. So Iggy assigns the offsets, and most methods of Locator have nothing to do.
-type Records struct{ Deps }
+type Records struct {
+	Deps
+	written latestWrites
+}
 
 func offsetOf(m *message.Message) int64 { return int64(message.PositionOf(m)) }
 
@@ -32,9 +35,8 @@ func (*Records) Place(run *driver.Run, header *record.Batch, at message.Mark) (*
 	return run, markAt(at.Offset + int64(header.Count))
 }
 
-func (*Records) IsBatchFormat() bool                             { return false }
-func (*Records) Appended(int, message.Mark, message.Mark, int64) {}
-func (*Records) Refresh(context.Context) error                   { return nil }
+func (*Records) IsBatchFormat() bool           { return false }
+func (*Records) Refresh(context.Context) error { return nil }
 
 func (*Records) Locate(_ context.Context, offset int64) (message.Mark, error) {
 	return markAt(offset), nil
