@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"net/netip"
+	"slices"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -27,6 +28,7 @@ import (
 	"github.com/iggykafka/gateway/core/topicconfig"
 	"github.com/iggykafka/gateway/handlers/fetch"
 	"github.com/iggykafka/gateway/handlers/listoffsets"
+	"github.com/iggykafka/gateway/internal/filerange/rangelog"
 	"github.com/iggykafka/gateway/internal/test/simnet"
 	"github.com/iggykafka/gateway/internal/test/tier"
 )
@@ -308,6 +310,46 @@ func TestEachPartitionIsPolledOnce(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestSearchByTimeReadsLittleOfABusyPartition(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		const batches, records, valueBytes = 100, 20, 8 << 10
+		w, began := newWideTopic(t, 1, map[string]string{"iggy.format": "record"}), time.Now()
+		for range batches {
+			w.fill(1, records, valueBytes)
+			time.Sleep(time.Millisecond)
+		}
+		w.meter.take(0)
+		require.Equal(t, []int64{90 * records}, w.offsets(began.UnixMilli()+90))
+		require.Less(t, w.meter.take(0).bytes, int64(batches*records*valueBytes/5))
+	})
+}
+
+func TestBacklogIsLentWhileItsPollsAreInFlight(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		const batches, records, maxBytes = 100, 20, 1 << 20
+		w := newWideTopic(t, 1, map[string]string{"iggy.format": "record"})
+		w.fill(batches, records, 8<<10)
+		id := w.ids[0]
+		w.part(id).Cache.Clear()
+		w.meter.take(time.Millisecond)
+		var next int64
+		for range 2 { // the second read starts the polls ahead
+			read, _, err := w.store.Read(t.Context(), backend.Read{Partition: id, Offset: next, MaxBytes: maxBytes})
+			require.NoError(t, err)
+			next += record.DataRecords(read)
+		}
+		for next < batches*records {
+			lent, ok := w.store.lend(t.Context(), rangelog.Request{Partition: id, Offset: next, MaxBytes: maxBytes})
+			require.True(t, ok, "at offset %d", next)
+			next += record.DataRecords(slices.Concat(lent.Memory...))
+			require.Equal(t, next-1, lent.LastOffset)
+			lent.Close()
+		}
+	})
 }
 
 func TestNativeMessageInANewTopicIsFound(t *testing.T) {

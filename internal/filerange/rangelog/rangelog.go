@@ -31,7 +31,7 @@ type Batches struct {
 }
 
 // Reader returns the batches that backend.Logs.Read would return. If ok is false, the caller uses
-// Read instead, which also reports any error.
+// Read instead, which also reports any error. Like Read, it reports [backend.Waiting] before it waits.
 type Reader func(context.Context, Request) (_ Batches, ok bool)
 
 // HeadSize is how much of a batch AppendOutline needs. A transaction marker has 78 bytes.

@@ -88,6 +88,20 @@ func (p *Partition) Lend(v View, offset, end int64, maxBytes int, usable func(re
 	return l, true
 }
 
+// MissingFor returns the first offset that has to be cached before the batches from offset on fill over half of maxBytes.
+// It returns end if they already do.
+func (p *Partition) MissingFor(v View, offset, end int64, maxBytes int) int64 {
+	p.lock(v)
+	defer p.cache.mu.Unlock()
+	switch run, size := p.run(offset, end, maxBytes, false); {
+	case size > maxBytes/2:
+		return end
+	case len(run) > 0:
+		return run[len(run)-1].next
+	}
+	return offset
+}
+
 // Release ends the loan.
 func (l Loan) Release() {
 	for _, e := range l.held {

@@ -47,6 +47,12 @@ type loads struct {
 	all []*load
 }
 
+func (s *loads) any() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return len(s.all) > 0
+}
+
 // find returns a load whose range includes offset, or nil.
 func (s *loads) find(offset int64) *load {
 	s.mu.Lock()
