@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 
 	iggy "github.com/apache/iggy/foreign/go/client"
 	"github.com/apache/iggy/foreign/go/client/tcp"
@@ -124,54 +123,43 @@ func (n *nativeTopic) drop(ctx context.Context) {
 	n.close()
 }
 
-// nativeClient does without a gateway. It has a session for each partition, and compresses nothing.
+// nativeClient does without a gateway. It has a session for each partition, and compresses nothing. Its producer is in
+// baresend.go.
 type nativeClient struct{}
-
-func (nativeClient) producer(ctx context.Context, t *target, w workload, shares []share) (worker, error) {
-	value := w.values()
-	perSend := int64(max(1, w.batch/(len(value(0))+recordOverhead)))
-	return t.stream.eachShare(ctx, w.topic, shares, func(ctx context.Context, n *nativeTopic, s share) error {
-		first := totalRecords(shares[:slices.Index(shares, s)])
-		var values [][]byte
-		for i := range s.records {
-			values = append(values, value(first+i))
-			if int64(len(values)) < perSend && i < s.records-1 {
-				continue
-			}
-			if err := n.send(ctx, s.partition, values); err != nil {
-				return err
-			}
-			values = values[:0]
-		}
-		return nil
-	})
-}
 
 func (nativeClient) consumer(ctx context.Context, t *target, w workload, shares []share) (worker, error) {
 	options := iggcon.WaitPollOptions(fetchMaxWait)
 	options.Count = options.MaxBytes // so that only the bytes limit a poll
-	return t.stream.eachShare(ctx, w.topic, shares, func(ctx context.Context, n *nativeTopic, s share) error {
-		for read := int64(0); read < s.records; {
-			messages, err := n.poll(ctx, s.partition, read, options)
-			if err != nil {
-				return fmt.Errorf("polled %d of %d messages: %w", read, s.records, err)
-			}
-			read += int64(len(messages))
+	return eachShare(shares, func(s share) (worker, error) {
+		n, err := t.stream.open(ctx, w.topic)
+		if err != nil {
+			return worker{}, err
 		}
-		return nil
+		return worker{close: n.close, run: func(ctx context.Context) error { return n.read(ctx, s, options) }}, nil
 	})
 }
 
-// eachShare returns a worker that calls work for all shares at once, each with a session of its own.
-func (s *iggyStream) eachShare(ctx context.Context, topic string, shares []share, work func(context.Context, *nativeTopic, share) error) (worker, error) {
+func (n *nativeTopic) read(ctx context.Context, s share, options iggcon.PollOptions) error {
+	for read := int64(0); read < s.records; {
+		messages, err := n.poll(ctx, s.partition, read, options)
+		if err != nil {
+			return fmt.Errorf("polled %d of %d messages: %w", read, s.records, err)
+		}
+		read += int64(len(messages))
+	}
+	return nil
+}
+
+// eachShare returns a worker that runs one worker for each share, all at once.
+func eachShare(shares []share, open func(share) (worker, error)) (worker, error) {
 	var all workers
-	for _, one := range shares {
-		n, err := s.open(ctx, topic)
+	for _, s := range shares {
+		one, err := open(s)
 		if err != nil {
 			all.close()
 			return worker{}, err
 		}
-		all = append(all, worker{close: n.close, run: func(ctx context.Context) error { return work(ctx, n, one) }})
+		all = append(all, one)
 	}
 	return worker{run: all.run, close: all.close}, nil
 }
