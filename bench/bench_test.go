@@ -31,6 +31,8 @@ func TestMeasurements(t *testing.T) {
 		"transactions": {"transactions", "transaction p99"},
 		"overload":     {"offer 1 MB/s to 2 partitions stored", "offer 1 MB/s to 2 partitions p99", "offer 1 MB/s to 2 partitions light producer p99", "offer 1 MB/s to 2 partitions small transaction p99"},
 		"upkeep":       {"franz-go: search by time", "franz-go: delete a group", "franz-go: change a config", "franz-go: delete records", "franz-go: aborted transaction", "franz-go: add partitions"},
+		"topics":       {"franz-go: create a topic", "franz-go: write to a new topic", "franz-go: delete a topic"},
+		"jobs":         {"share jobs, 1 in each poll", "share jobs, 500 in each poll"},
 		"backlog":      {"backlog of 16 KiB batches", "backlog of 1 MB batches", "backlog of 200 partitions", "backlog with aborts"},
 		"idle":         {"each idle connection"},
 	}

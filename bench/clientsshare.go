@@ -77,23 +77,25 @@ type shareAssignment = kmsg.ShareGroupHeartbeatResponseAssignmentTopicPartition
 
 func newMemberID() string { return base64.RawURLEncoding.EncodeToString(randomBytes(16)) }
 
+// configureStart returns the request that makes a share group begin at the first record, or that undoes this.
+func configureStart(group string, op kmsg.IncrementalAlterConfigOp) *kmsg.IncrementalAlterConfigsRequest {
+	return &kmsg.IncrementalAlterConfigsRequest{Version: 1, Resources: []kmsg.IncrementalAlterConfigsRequestResource{{
+		ResourceType: kmsg.ConfigResourceTypeGroupConfig, ResourceName: group,
+		Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{{Name: "share.auto.offset.reset", Op: op, Value: new("earliest")}},
+	}}}
+}
+
 // createShareGroup creates a group with the name of its topic. One member joins, because Kafka creates a
 // partition's state when it first assigns it. The others need only a share session.
 func (s *site) createShareGroup(topic string) (assigned shareAssignment, _ error) {
-	configure := func(op kmsg.IncrementalAlterConfigOp) kmsg.Request {
-		return &kmsg.IncrementalAlterConfigsRequest{Version: 1, Resources: []kmsg.IncrementalAlterConfigsRequestResource{{
-			ResourceType: kmsg.ConfigResourceTypeGroupConfig, ResourceName: topic,
-			Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{{Name: "share.auto.offset.reset", Op: op, Value: new("earliest")}},
-		}}}
-	}
 	heartbeat := &kmsg.ShareGroupHeartbeatRequest{Version: 1, GroupID: topic, MemberID: newMemberID(), SubscribedTopicNames: []string{topic}}
-	s.onClose(configure(kmsg.IncrementalAlterConfigOpDelete))
+	s.onClose(configureStart(topic, kmsg.IncrementalAlterConfigOpDelete))
 	s.onClose(&kmsg.DeleteGroupsRequest{Version: 2, Groups: []string{topic}})
 	// The server may read a member's last ShareFetch after its connection has been closed, and even after the group
 	// has been deleted. That request would create the group's state again, unless the topic is deleted first.
 	s.onClose(deleteTopicsRequest(topic))
 	s.onClose(&kmsg.ShareGroupHeartbeatRequest{Version: 1, GroupID: topic, MemberID: heartbeat.MemberID, MemberEpoch: -1})
-	if err := s.admin.do(configure(kmsg.IncrementalAlterConfigOpSet)); err != nil {
+	if err := s.admin.do(configureStart(topic, kmsg.IncrementalAlterConfigOpSet)); err != nil {
 		return assigned, err
 	}
 	err := retry(s.ctx, func() error {

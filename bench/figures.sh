@@ -2,7 +2,8 @@
 # Usage: KAFKA_HOME=DIRECTORY IGGY_SERVER_0_10=PROGRAM bench/figures.sh [PART...]
 #
 # Repeats the figures of docs/performance.md and bench/README.md, and prints bench's tables. It starts all servers
-# itself, on loopback, with their data in TMPDIR. Kafka takes the ports 19092 to 19094, one gateway 19095, and one Iggy 19096.
+# itself, on loopback, with their data in TMPDIR. Kafka takes the ports 19092 to 19094, one gateway 19095, one Iggy 19096,
+# and the console and the registry 19097 and 19098.
 #
 #   peers       both formats on Iggy beside Kafka, a native client, and Apache's gateway if APACHE_GATEWAY names it
 #   defaults    throughput and latency with every server's default settings, so that only the gateways call fsync
@@ -12,6 +13,8 @@
 #   unsynced    the embedded store with and without storage.sync
 #   waits       the operations for which a client waits one at a time, and joins, on the local disk and on the volume; requires root
 #   upkeep      searches, deletions and other operations on all partitions of a topic
+#   chores      waits, upkeep, topics and a job queue on Iggy, beside Kafka
+#   tasks       the command line, the console, the registry, compaction and migrate, on Iggy and the embedded store
 #   production  the loads of defaults with TLS and SCRAM, with fsync in Kafka too, and the CPU times
 #   clients     the CPU time for each operation of many clients that each do little; Kafka runs the everyday ones
 #   rarer       the other operations, beside Kafka
@@ -37,7 +40,7 @@
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
-all=(peers defaults paced backlog stock unsynced waits upkeep production clients rarer growth noise volume network failover footprint codec partitions backup validated filtered)
+all=(peers defaults paced backlog stock unsynced waits upkeep chores tasks production clients rarer growth noise volume network failover footprint codec partitions backup validated filtered)
 parts=("$@")
 [ $# -gt 0 ] || parts=("${all[@]}")
 for part in "${parts[@]}"; do
@@ -331,11 +334,17 @@ resources() {
 	done
 }
 
-# start_backend BACKEND DIRECTORY starts a gateway, and for the backend iggy its server.
+# timed LABEL COMMAND... prints how long a command takes, and drops its output.
+timed() {
+	local TIMEFORMAT="%6R s  $1"
+	time "${@:2}" >/dev/null
+}
+
+# start_backend BACKEND DIRECTORY [FLAG...] starts a gateway, and for the backend iggy its server.
 start_backend() {
-	local storage=(--storage.dir "$2" --storage.sync=false)
+	local storage=(--storage.dir "$2")
 	if [ "$1" = iggy ]; then
-		storage=(--storage.backend iggy --iggy.address 127.0.0.1:19096 --iggy.durability write)
+		storage=(--storage.backend iggy --iggy.address 127.0.0.1:19096)
 		mkdir -p "$2"
 		IGGY_PATH=$2 scripts/repair-iggy-0.10.sh "$2"
 		start iggy 'server running' IGGY_ROOT_USERNAME=iggy IGGY_ROOT_PASSWORD=iggy IGGY_TCP_ADDRESS=127.0.0.1:19096 \
@@ -343,7 +352,27 @@ start_backend() {
 			IGGY_LOGGING_FILE_ENABLED=false IGGY_SHARDING_CPU_ALLOCATION=1 IGGY_SHARDING_PIN_CORES=false \
 			"$IGGY_SERVER_0_10"
 	fi
-	start gateway 'is ready on' "$gateway" --listen 127.0.0.1:19095 --admin.listen= --log.level warn "${storage[@]}"
+	start gateway 'is ready on' "$gateway" --listen 127.0.0.1:19095 --admin.listen= --log.level warn "${storage[@]}" "${@:3}"
+}
+
+tasks() {
+	. bench/tasks.sh
+	for backend in iggy embedded; do
+		printf '\n%s\n' "$backend"
+		start_kafka "$work/kafka-tasks-$backend"
+		start_backend "$backend" "$work/tasks-$backend" --admin.listen 127.0.0.1:19097 --registry.listen 127.0.0.1:19098 \
+			--iggy.compaction.interval 100ms --storage.compaction.interval 100ms
+		time_tasks "$backend"
+		stop_servers
+	done
+}
+
+chores() {
+	start_kafka "$work/kafka-chores"
+	start_backend iggy "$work/chores" --groups.initial_rebalance_delay 0s
+	local compare=(-rounds 2 -duration 2s 127.0.0.1:19095 127.0.0.1:19092)
+	"$bench" -only waits,topics,upkeep,jobs -partitions 200 "${compare[@]}"
+	"$bench" -only topics,upkeep,jobs -partitions 1 "${compare[@]}"
 }
 
 # fill_partitions BACKEND COUNT gives new servers COUNT partitions, in topics of 100, with one record in each.
@@ -365,8 +394,9 @@ fill_partitions() {
 	resources 'read 20 s'
 	du -sk "$data"
 	stop_servers
-	start_backend "$1" "$data"
+	timed 'start again' start_backend "$1" "$data"
 	resources restarted
+	timed 'then read each partition' "$gateway" consume "${topics[@]}" -n "$2" "${client[@]}"
 	stop_servers
 }
 

@@ -30,6 +30,8 @@ func measurements() []measurement {
 		{name: "transactions", run: transactions, optIn: true},
 		{name: "waits", run: waits, optIn: true},
 		{name: "upkeep", run: upkeep, optIn: true},
+		{name: "topics", run: topicLives, optIn: true},
+		{name: "jobs", run: jobs, optIn: true},
 		{name: "backlog", run: readBacklogs, optIn: true},
 		{name: "joins", run: joins, optIn: true},
 		{name: "stock", run: stock, optIn: true},
