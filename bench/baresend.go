@@ -54,7 +54,7 @@ func (s *iggyStream) openBare(ctx context.Context, topic string, partition int32
 	p := &barePartition{conn: vsrtest.NewConnAt(socket, vsrtest.Protocol010), stream: s.name, topic: topic, partition: uint32(partition)}
 	if err = p.conn.Login(iggyUser, iggyPassword); err == nil {
 		name := wiretest.Name(wiretest.Name(nil, p.stream), p.topic)
-		err = refusal(p.conn.Route(binary.LittleEndian.AppendUint32(name, p.partition)))
+		err = statusError(p.conn.Route(binary.LittleEndian.AppendUint32(name, p.partition)))
 	}
 	if err != nil {
 		return nil, errors.Join(err, socket.Close())
@@ -84,7 +84,7 @@ func (p *barePartition) send(body []byte) error {
 	if _, err := frame.WriteTo(p.conn.Conn); err != nil {
 		return err
 	}
-	return refusal(vsrtest.ReadReply(p.conn, request))
+	return statusError(vsrtest.ReadReply(p.conn, request))
 }
 
 func (p *barePartition) close() {
@@ -93,8 +93,8 @@ func (p *barePartition) close() {
 	_ = p.conn.Close()
 }
 
-// refusal returns an error unless a request has succeeded.
-func refusal(reply vsrtest.Reply, err error) error {
+// statusError returns an error unless a request has succeeded.
+func statusError(reply vsrtest.Reply, err error) error {
 	if err == nil && (reply.Status != 0 || reply.Evicted != 0) {
 		return fmt.Errorf("the Iggy server responded with status %d, eviction %d", reply.Status, reply.Evicted)
 	}

@@ -316,13 +316,15 @@ func TestSearchByTimeReadsLittleOfABusyPartition(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		const batches, records, valueBytes = 100, 20, 8 << 10
-		w, began := newWideTopic(t, 1, map[string]string{"iggy.format": "record"}), time.Now()
+		w := newWideTopic(t, 1, map[string]string{"iggy.format": "record"})
+		var times []int64
 		for range batches {
+			times = append(times, time.Now().UnixMilli())
 			w.fill(1, records, valueBytes)
 			time.Sleep(time.Millisecond)
 		}
 		w.meter.take(0)
-		require.Equal(t, []int64{90 * records}, w.offsets(began.UnixMilli()+90))
+		require.Equal(t, []int64{90 * records}, w.offsets(times[90]))
 		require.Less(t, w.meter.take(0).bytes, int64(batches*records*valueBytes/5))
 	})
 }
@@ -337,15 +339,21 @@ func TestBacklogIsLentWhileItsPollsAreInFlight(t *testing.T) {
 		w.part(id).Cache.Clear()
 		w.meter.take(time.Millisecond)
 		var next int64
+		advance := func(read []byte) {
+			for b, rest, err := record.Parse(read); err == nil; b, rest, err = record.Parse(rest) {
+				require.Equal(t, next, b.BaseOffset)
+				next = b.LastOffset() + 1
+			}
+		}
 		for range 2 { // the second read starts the polls ahead
 			read, _, err := w.store.Read(t.Context(), backend.Read{Partition: id, Offset: next, MaxBytes: maxBytes})
 			require.NoError(t, err)
-			next += record.DataRecords(read)
+			advance(read)
 		}
 		for next < batches*records {
 			lent, ok := w.store.lend(t.Context(), rangelog.Request{Partition: id, Offset: next, MaxBytes: maxBytes})
 			require.True(t, ok, "at offset %d", next)
-			next += record.DataRecords(slices.Concat(lent.Memory...))
+			advance(slices.Concat(lent.Memory...))
 			require.Equal(t, next-1, lent.LastOffset)
 			lent.Close()
 		}

@@ -84,20 +84,14 @@ func (t *Stats) Arrived(partition uint32, end uint64) bool {
 // Awaited implements driver.Watcher.
 func (t *Stats) Awaited(delta int) { t.awaited.Add(int64(delta)) }
 
-// canWait reports whether the server would announce any message of the topic, and its last check is recent.
-func (t *Stats) canWait(now time.Time) bool {
+// covered reports whether the server would announce any message of the topic.
+func (t *Stats) covered() bool { return t.awaited.Load() >= int64(len(t.partitions())) }
+
+// needsCheck is false for a covered topic whose last check is recent.
+func (t *Stats) needsCheck(now time.Time) bool {
 	checkedAt := t.checkedAt.Load()
 	recent := t.current.Load() && checkedAt != nil && now.Sub(*checkedAt) < awaitedInterval
-	return recent && t.awaited.Load() >= int64(len(t.partitions()))
-}
-
-// unlessAwaited returns the topics of a stream that need a check. If all can wait, those are the ones that the sweep has
-// marked. Otherwise they are all, which one listing covers.
-func unlessAwaited(topics []*Stats, now time.Time) []*Stats {
-	if slices.ContainsFunc(topics, func(t *Stats) bool { return !t.canWait(now) }) {
-		return topics
-	}
-	return slices.DeleteFunc(topics, func(t *Stats) bool { return !t.statsDue })
+	return !recent || !t.covered()
 }
 
 // awaitedEnd returns the position at which to wait for a message, or false if the partition is left out.

@@ -173,9 +173,11 @@ func (o *Poller) run(ctx context.Context) {
 		}
 		native := false
 		for stream, topics := range streams {
+			if !slices.ContainsFunc(topics, func(t *Stats) bool { return t.needsCheck(began) }) {
+				continue
+			}
 			p := paces[stream]
-			due := o.due(&p, stream, unlessAwaited(topics, began), began, longest)
-			native = o.checkStream(ctx, stream, due) || native
+			native = o.checkStream(ctx, stream, o.due(&p, stream, topics, began, longest)) || native
 			paces[stream] = p
 		}
 		interval = interval * 3 / 2

@@ -35,7 +35,9 @@ type Log interface {
 // sweep makes the next check request the topic statistics, and doubts the old bounds of the next few partitions. It
 // returns the partitions that the caller has to renew instead.
 func (t *Stats) sweep(now time.Time) (awaited []*Tracker) {
-	t.statsDue = true
+	if !t.covered() { // otherwise every write is announced, so none can conceal a deletion in the topic's totals
+		t.statsDue = true
+	}
 	partitions := t.partitions()
 	for range min(1+len(partitions)/sweepShare, maxSwept, len(partitions)) {
 		t.sweptTo = (t.sweptTo + 1) % len(partitions)
