@@ -80,8 +80,8 @@ func (f *Batches) Appended(truncations int, first, next message.Mark, runs []*dr
 	}
 }
 
-func (*Batches) SkipEarlier(_ context.Context, at message.Position, _ int64) message.Position {
-	return at
+func (*Batches) SkipEarlier(_ context.Context, at message.Position, _ int64) (to, again message.Position) {
+	return at, bounds.PastEnd
 }
 
 func (*Batches) SkipHidden(_ batchcache.View, at message.Position) message.Position { return at }

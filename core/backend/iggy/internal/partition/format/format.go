@@ -70,8 +70,9 @@ type Locator interface {
 	SurvivingEnd(ctx context.Context, end message.Position) (message.Mark, error)
 	// TimeFloor returns a position before which all timestamps are below ms, or 0.
 	TimeFloor(ctx context.Context, ms int64) (message.Position, error)
-	// SkipEarlier advances at past messages whose timestamps are below ms, where TimeFloor cannot.
-	SkipEarlier(ctx context.Context, at message.Position, ms int64) message.Position
+	// SkipEarlier advances at past messages whose timestamps are below ms, where TimeFloor cannot. Another call is of no use
+	// before the position again.
+	SkipEarlier(ctx context.Context, at message.Position, ms int64) (to, again message.Position)
 	// SkipHidden advances at past messages that compaction hides, as far as that is known without a poll.
 	SkipHidden(v batchcache.View, at message.Position) message.Position
 }

@@ -26,7 +26,7 @@ func TestSkipEarlierPassesNoLaterRecord(t *testing.T) {
 			written     latestWrites
 			log         []int64
 			truncations int
-			now         = int64(1000)
+			now         = int64(2000)
 		)
 		lag := rapid.Int64Range(0, 50).Draw(t, "lag")
 		for range rapid.IntRange(0, 60).Draw(t, "events") {
@@ -39,6 +39,9 @@ func TestSkipEarlierPassesNoLaterRecord(t *testing.T) {
 			case 22: // a loss, after which others have filled the same positions
 				truncations++
 				log = slices.Repeat([]int64{unknown}, len(log))
+			case 23: // a late record
+				written.add(truncations, message.Position(len(log)), runOf(now, 1))
+				log = append(log, now, 1)
 			default:
 				now += rapid.Int64Range(0, 30).Draw(t, "later")
 				sent := rapid.SliceOfN(rapid.Int64Range(now-lag, now), 1, 8).Draw(t, "timestamps")
@@ -47,10 +50,10 @@ func TestSkipEarlierPassesNoLaterRecord(t *testing.T) {
 			}
 		}
 		from := message.Position(rapid.IntRange(0, len(log)).Draw(t, "from"))
-		ms := rapid.Int64Range(900, now+1).Draw(t, "ms")
+		ms := rapid.Int64Range(1900, now+1).Draw(t, "ms")
 		unreadable := message.Position(rapid.IntRange(0, 4*len(log)).Draw(t, "unreadable"))
 		minStep := message.Position(rapid.IntRange(1, 10).Draw(t, "step"))
-		to := written.get(truncations).skipEarlier(from, ms, minStep, func(at message.Position) (int64, bool) { return log[at], at != unreadable })
+		to, _ := written.get(truncations).skipEarlier(from, ms, minStep, func(at message.Position) (int64, bool) { return log[at], at != unreadable })
 		for _, skipped := range log[from:to] {
 			require.Less(t, skipped, ms)
 		}
@@ -61,13 +64,16 @@ func TestSkipEarlierNeedsFewProbes(t *testing.T) {
 	const records, minStep, lag = 1_000_000, 100, 20
 	log := make([]int64, records)
 	for i := range log {
-		log[i] = int64(1000 + i - i%2*lag)
+		log[i] = int64(10_000 + i - i%2*lag)
 	}
 	var written latestWrites
-	written.add(0, 0, runOf(log...))
+	log[1001] = 1 // a late record affects only its own send
+	for first := 0; first < records; first += minStep {
+		written.add(0, message.Position(first), runOf(log[first:first+minStep]...))
+	}
 	for _, wanted := range []int64{0, 50, 5000, records / 2, records - 2} {
 		probes := 0
-		to := written.get(0).skipEarlier(0, log[wanted], minStep, func(at message.Position) (int64, bool) {
+		to, _ := written.get(0).skipEarlier(0, log[wanted], minStep, func(at message.Position) (int64, bool) {
 			probes++
 			return log[at], true
 		})
