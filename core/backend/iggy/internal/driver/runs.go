@@ -139,6 +139,11 @@ func (r *Run) SetAppendTime(ms int64) {
 	}
 }
 
+// LacksOrigin reports whether any message has no origin time.
+func (r *Run) LacksOrigin() bool {
+	return slices.ContainsFunc(r.Entries, func(e RunEntry) bool { return e.Origin == 0 })
+}
+
 // ID returns the ID of message i.
 func (r *Run) ID(i int) iggcon.MessageID { return r.message(i).Header.Id }
 

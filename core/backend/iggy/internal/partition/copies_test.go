@@ -126,6 +126,16 @@ func TestUnreadPartitionEvictsNothing(t *testing.T) {
 	})
 }
 
+func TestRecordWithoutATimestampReadsTheSameFromTheCache(t *testing.T) {
+	t.Parallel()
+	f := newWriterFakes(t, 1, soleReader)
+	batch := recordtest.New(recordtest.Record{Value: []byte("a")}, recordtest.Record{Value: []byte("b"), Timestamp: -1})
+	require.NoError(t, f.append(0, batch).Err)
+	warm := f.consume(0, 0, manyBytes)
+	f.part(0).cache.Clear()
+	require.Equal(t, f.consume(0, 0, manyBytes), warm)
+}
+
 func TestLogAppendTimeOfABatchThatIsNotCached(t *testing.T) {
 	t.Parallel()
 	f := newWriterFakes(t, 1, soleReader, noCache)

@@ -171,6 +171,9 @@ func (w *Writer) enqueue(ctx context.Context, b *pendingBatch, request *backend.
 	if err := w.encode(ctx, b, fullBytes, config.MaxDecompressedBytes); err != nil {
 		return err
 	}
+	if !w.Format.IsBatchFormat() && b.encoded.LacksOrigin() {
+		b.batch.Bytes = b.batch.Bytes[:record.HeaderSize] // only a poll shows the time that the server gives such a record
+	}
 	err := w.reserveMemory(ctx, b, fullBytes, config.MaxDecompressedBytes)
 	if err == nil {
 		err = w.queue.push(b)
