@@ -140,12 +140,15 @@ operations() {
 peers() {
 	start_kafka "$work/kafka-peers"
 	local compare=(formats 'batch,record,apache,native' -kafka 127.0.0.1:19092)
-	"${compare[@]}" -only latency,commits -warmup 12
-	"${compare[@]}" -only native-latency -warmup 0
+	"${compare[@]}" -only latency,commits,transactions -warmup 12
 	"${compare[@]}" -only 1k -bytes 320000000
 	"${compare[@]}" -only zstd-1m -bytes 80000000
+	"${compare[@]}" -only zstd-16k -bytes 20000000
 	"${compare[@]}" -only backlog -age 30s
-	"${compare[@]}" -only stock-1,stock-12 -warmup 1 -bytes 50000000 -java "$java"
+	"${compare[@]}" -only stock-1,stock-12 -warmup 1 -bytes 40000000 -java "$java"
+	"${compare[@]}" -only stock-12 -warmup 1 -bytes 200000000 -librdkafka 'python3 bench/librdkafka-perf-test.py'
+	stop_servers
+	formats record,apache,native -only native-latency -rounds "$few_rounds"
 }
 
 defaults() {
