@@ -6,7 +6,7 @@
 # and the console and the registry 19097 and 19098.
 #
 #   peers       both formats on Iggy beside Kafka, a native client, and Apache's gateway if APACHE_GATEWAY names it
-#   defaults    throughput and latency with every server's default settings, so that only the gateways call fsync
+#   defaults    throughput and latency of the embedded store and Kafka with their default settings, so that only the gateway calls fsync
 #   paced       its load of 1 KiB records alone, to be run with the TCP congestion control BBR
 #   backlog     franz-go and Java read four kinds of backlog from the embedded store and Kafka
 #   stock       the producers of Java and librdkafka, with their own and the servers' default settings
@@ -25,18 +25,18 @@
 #   failover    takeovers between gateways
 #   footprint   memory, startup, and the cost of filters and of schema validation
 #   codec       consumers of the record format with and without iggy.fetch_compression=none
-#   partitions  memory, open files, CPU time and disk with up to 10,000 partitions
+#   partitions  memory, open files, CPU time and disk with up to 4,000 partitions, and the time of a start
 #   backup      storage backup and storage restore, also on the volume; requires 20 GB in TMPDIR
 #   validated   200 producers of validated topics, and a bystander
 #   filtered    24 readers of a filtered topic's backlog, beside a producer and a consumer of the newest batch
 #
-# Without a PART, all run, which takes over an hour and a half on two cores. ROUNDS is 4 by default. A load whose rounds last
+# Without a PART, all run, which takes over three hours on two cores. ROUNDS is 4 by default. A load whose rounds last
 # under a second gets twice as many, and Java's slow producer half as many plus one. bench rounds these numbers up to a multiple
 # of the number of servers, so that each goes first equally often.
 # BASELINE may name another kafka-gateway program, such as the last release. The parts clients, rarer, growth and validated
 # compare the gateway with it, and the comparisons of formats run it on Iggy in the batch format.
 # GATEWAY and BENCH may name programs that are already built.
-# The parts stock, unsynced, waits, upkeep and noise require the Python package confluent-kafka.
+# The parts peers, stock, unsynced, waits, upkeep and noise require the Python package confluent-kafka.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
@@ -153,7 +153,7 @@ peers() {
 
 defaults() {
 	start_kafka "$work/kafka-defaults"
-	local compare=(formats 'embedded,batch,record' -kafka 127.0.0.1:19092)
+	local compare=(formats embedded -kafka 127.0.0.1:19092)
 	"${compare[@]}" -only latency,transactions -warmup 8
 	"${compare[@]}" -only 1k -bytes 512000000
 	"${compare[@]}" -only 100b -bytes 512000000 -records 1600000
@@ -164,7 +164,7 @@ defaults() {
 paced() {
 	start_kafka "$work/kafka-paced"
 	formats embedded -kafka 127.0.0.1:19092 -only latency -warmup 8 -rounds 1 >/dev/null # warms Kafka up
-	formats embedded,batch,record -kafka 127.0.0.1:19092 -only 1k -bytes 512000000
+	formats embedded -kafka 127.0.0.1:19092 -only 1k -bytes 512000000
 }
 
 # start_both DIRECTORY starts Kafka and the embedded store, both with their default settings and their data in a directory.
@@ -189,7 +189,7 @@ upkeep() {
 
 stock() {
 	start_kafka "$work/kafka-stock"
-	local compare=(formats 'embedded,batch,record' -kafka 127.0.0.1:19092)
+	local compare=(formats embedded -kafka 127.0.0.1:19092)
 	"${compare[@]}" -warmup 1 -only stock-1,stock-12 -bytes 150000000 "${cold_java[@]}" -rounds "$few_rounds"
 	"${compare[@]}" -warmup 1 -only stock-1,stock-12 -bytes 250000000 -librdkafka 'python3 bench/librdkafka-perf-test.py'
 }
@@ -404,11 +404,11 @@ fill_partitions() {
 }
 
 partitions() {
-	for count in 100 1000 4000; do
+	for count in 100 1000; do
 		fill_partitions embedded "$count"
 		fill_partitions iggy "$count"
 	done
-	fill_partitions embedded 10000 # Iggy would need 40,000 open files
+	fill_partitions embedded 4000 # Iggy would need over 20,000 open files
 }
 
 backup() {

@@ -1,3 +1,4 @@
+# shellcheck shell=bash disable=SC2154
 # figures.sh sources this file for its part tasks, which times what operators do with the command line and the console.
 
 client=(-b 127.0.0.1:19095 --timeout 10m)
