@@ -85,9 +85,12 @@ func (p *Partition) AddBatches(batches []record.Batch, buffers []*Buffer) {
 		if n := len(p.batches); n > 0 && b.BaseOffset < p.batches[n-1].next {
 			p.drop(func(*entry) bool { return true }) // an offset was assigned twice, or a reader was faster
 		}
+		// A record without a timestamp gets the server's time, which only a poll shows. A filler has no timestamp either,
+		// and must stay out because it has no offsets.
+		lacksTimestamp := b.MaxTimestamp < 0 || (b.BaseTimestamp < 0 && !b.LogAppendTime())
 		mayBeHidden := b.BaseOffset < p.view.Compacted.End()
 		onlyHeader := len(b.Bytes) == record.HeaderSize
-		if mayBeHidden || onlyHeader {
+		if lacksTimestamp || mayBeHidden || onlyHeader {
 			continue
 		}
 		produced := Batch{Batch: b}
