@@ -63,7 +63,7 @@ time_records() {
 	timed 'console: messages' get "$console/messages?name=$topic"
 	timed 'console: messages from a time' get "$console/messages?name=$topic&time=$(date -u -d "@$produced" '+%F+%T')"
 	timed 'console: a search that finds nothing' get "$console/messages?name=$topic&offset=0&search=absent"
-	timed 'compact them to a tenth' compact "$topic" "${@:2}"
+	timed 'compact them to half the size' compact "$topic" "${@:2}"
 }
 
 time_registry() {
