@@ -10,6 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/iggykafka/gateway/core/backend/iggy/message"
 	"github.com/iggykafka/gateway/core/record"
 	"github.com/iggykafka/gateway/core/record/recordtest"
 )
@@ -216,6 +217,13 @@ func TestOutdatedBatchesAreNotCached(t *testing.T) {
 	add(p, Behind, 1)
 	require.False(t, p.Has(View{LogAppendTime: true}, 1), "its timestamps are of the other kind")
 	require.Equal(t, []int64{0}, cached(p))
+}
+
+func TestFillersAreNotCached(t *testing.T) {
+	t.Parallel()
+	c := New(1 << 20)
+	c.NewPartition().AddBatches([]record.Batch{message.NewFiller(1000)}, nil)
+	require.Zero(t, c.Bytes())
 }
 
 func TestReadersThatShareGetLessAhead(t *testing.T) {

@@ -85,12 +85,10 @@ func (p *Partition) AddBatches(batches []record.Batch, buffers []*Buffer) {
 		if n := len(p.batches); n > 0 && b.BaseOffset < p.batches[n-1].next {
 			p.drop(func(*entry) bool { return true }) // an offset was assigned twice, or a reader was faster
 		}
-		// A record without a timestamp gets the server's time, which only a poll shows. A filler has no timestamp either,
-		// and must stay out because it has no offsets.
-		lacksTimestamp := b.MaxTimestamp < 0 || (b.BaseTimestamp < 0 && !b.LogAppendTime())
+		noOffsets := b.LastOffsetDelta < 0 // a filler
 		mayBeHidden := b.BaseOffset < p.view.Compacted.End()
 		onlyHeader := len(b.Bytes) == record.HeaderSize
-		if lacksTimestamp || mayBeHidden || onlyHeader {
+		if noOffsets || mayBeHidden || onlyHeader {
 			continue
 		}
 		produced := Batch{Batch: b}

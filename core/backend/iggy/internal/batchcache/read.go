@@ -72,7 +72,7 @@ func (p *Partition) Lend(v View, offset, end int64, maxBytes int, usable func(re
 		return Loan{}, false
 	}
 	l.Next = run[len(run)-1].next
-	stopsEarly := l.Next < end && size <= maxBytes/2
+	stopsEarly := l.Next < end && !fills(size, maxBytes)
 	if l.Next > end || stopsEarly {
 		return Loan{}, false
 	}
@@ -94,13 +94,16 @@ func (p *Partition) MissingFor(v View, offset, end int64, maxBytes int) int64 {
 	p.lock(v)
 	defer p.cache.mu.Unlock()
 	switch run, size := p.run(offset, end, maxBytes, false); {
-	case size > maxBytes/2:
+	case fills(size, maxBytes):
 		return end
 	case len(run) > 0:
 		return run[len(run)-1].next
 	}
 	return offset
 }
+
+// fills reports whether batches are enough for a response, even if the log has more.
+func fills(size, maxBytes int) bool { return size > maxBytes/2 }
 
 // Release ends the loan.
 func (l Loan) Release() {
