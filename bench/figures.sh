@@ -55,7 +55,7 @@ rounds=${ROUNDS:-4}
 many_rounds=$((2 * rounds))
 few_rounds=$((rounds / 2 + 1))
 java=$KAFKA_HOME/bin/kafka-producer-perf-test.sh
-cold_java=(-java "$java" -java-warmup 0)
+cold_java=(-java "$java" -java-warmup 0) # for the loads in which Java mostly waits for a slow disk or link
 gateway=${GATEWAY:-$PWD/bin/kafka-gateway}
 
 # running has the processes of the current part, the latest first.
@@ -190,7 +190,7 @@ upkeep() {
 stock() {
 	start_kafka "$work/kafka-stock"
 	local compare=(formats embedded -kafka 127.0.0.1:19092)
-	"${compare[@]}" -warmup 1 -only stock-1,stock-12 -bytes 150000000 "${cold_java[@]}" -rounds "$few_rounds"
+	"${compare[@]}" -warmup 1 -only stock-1,stock-12 -bytes 150000000 -java "$java" -rounds "$few_rounds"
 	"${compare[@]}" -warmup 1 -only stock-1,stock-12 -bytes 250000000 -librdkafka 'python3 bench/librdkafka-perf-test.py'
 }
 
@@ -205,7 +205,7 @@ unsynced() {
 	local compare=(formats embedded -gateway "$(gateway_with unsynced --storage.sync=false)" -baseline "$gateway" -servers 'embedded,baseline-embedded')
 	"${compare[@]}" -only latency,transactions
 	"${compare[@]}" -only 1k -bytes 512000000
-	"${compare[@]}" -only stock-1 -bytes 150000000 "${cold_java[@]}" -rounds "$few_rounds"
+	"${compare[@]}" -only stock-1 -bytes 150000000 -java "$java" -rounds "$few_rounds"
 	"${compare[@]}" -only stock-12 -bytes 250000000 -librdkafka 'python3 bench/librdkafka-perf-test.py'
 }
 
@@ -283,7 +283,7 @@ noise() {
 	local twins=(-fsync=false -baseline "$gateway" -servers 'embedded,baseline-embedded')
 	formats embedded "${twins[@]}" -only 1k -bytes 512000000
 	formats embedded "${twins[@]}" -only zstd-16k -bytes 80000000 -rounds "$many_rounds"
-	formats embedded "${twins[@]}" -only stock-12 -bytes 150000000 "${cold_java[@]}" -rounds "$few_rounds"
+	formats embedded "${twins[@]}" -only stock-12 -bytes 150000000 -java "$java" -rounds "$few_rounds"
 	formats embedded "${twins[@]}" -only stock-12 -bytes 250000000 -librdkafka 'python3 bench/librdkafka-perf-test.py'
 	formats embedded "${twins[@]}" -only latency
 	operations "${twins[@]}" -only produce,produce-light,fanout
