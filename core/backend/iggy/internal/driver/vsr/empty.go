@@ -41,33 +41,20 @@ func (s logSize) explains(from iggcon.PollingStrategy, count uint32, current uin
 // confirmEmpty checks an empty response against the partition's statistics. If they do not explain it, confirmEmpty
 // polls again, and returns driver.ErrFailedRead if the messages are still missing.
 func (d *Driver) confirmEmpty(ctx context.Context, p partition, from iggcon.PollingStrategy, count uint32, polled driver.Polled) (driver.Polled, error) {
-	var lastConnection, clock uint64
 	cached := func() bool {
-		lastConnection = d.LastConnection()
-		size, ok, now := d.emptyLogs.get(p, lastConnection)
-		clock = now
+		size, ok := d.emptyLogs.get(p, d.LastConnection())
 		return ok && size.current == polled.Current && size.explains(from, count, polled.Current)
 	}
 	mustAsk, done := d.emptyChecks.await(ctx, p.topic, cached)
 	if !mustAsk {
 		return polled, nil
 	}
-	defer done()
 	ctx = driver.WithCause(ctx, driver.CauseEmptyCheck)
-	topic, size, err := d.describePartition(ctx, p)
+	topic, size, err := d.cacheSizes(ctx, p)
+	done()
 	if err != nil {
 		return driver.Polled{}, err
 	}
-	// The node that gave the statistics may not store this partition (see statistics.go), but its primary does.
-	if d.onSomeNodes(topic) {
-		stats, err := server010{d}.statisticsAtPrimary(ctx, p)
-		if err != nil {
-			return driver.Polled{}, err
-		}
-		topic.Partitions, size = []iggcon.PartitionContract{stats}, logSize{stats.CurrentOffset, stats.MessagesCount}
-	}
-	d.emptyLogs.set(p.topic, topic.Partitions, lastConnection, clock)
-	done()
 	if size.explains(from, count, polled.Current) {
 		return polled, nil
 	}
@@ -80,6 +67,25 @@ func (d *Driver) confirmEmpty(ctx context.Context, p partition, from iggcon.Poll
 		return polled, nil
 	}
 	return driver.Polled{}, driver.FailedRead(p.topic, p.id)
+}
+
+// cacheSizes is like describePartition, and caches the sizes of the topic's empty logs.
+func (d *Driver) cacheSizes(ctx context.Context, p partition) (codec.Topic, logSize, error) {
+	lastConnection, clock := d.LastConnection(), d.emptyLogs.begin(p.topic)
+	topic, size, err := d.describePartition(ctx, p)
+	if err != nil {
+		return codec.Topic{}, logSize{}, err
+	}
+	// The node that gave the statistics may not store this partition (see statistics.go), but its primary does.
+	if d.onSomeNodes(topic) {
+		stats, err := server010{d}.statisticsAtPrimary(ctx, p)
+		if err != nil {
+			return codec.Topic{}, logSize{}, err
+		}
+		topic.Partitions, size = []iggcon.PartitionContract{stats}, logSize{stats.CurrentOffset, stats.MessagesCount}
+	}
+	d.emptyLogs.set(p.topic, topic.Partitions, lastConnection, clock)
+	return topic, size, nil
 }
 
 // describePartition returns the statistics of a partition's topic, and the size of the partition's log.
@@ -116,15 +122,22 @@ type emptyLog struct {
 	writtenAt      uint64 // the clock at the last invalidation
 }
 
-// get returns a log's cached size. The clock is for a call of set after a miss.
-func (e *emptyLogs) get(p partition, lastConnection uint64) (size logSize, ok bool, clock uint64) {
+// get returns a log's cached size.
+func (e *emptyLogs) get(p partition, lastConnection uint64) (size logSize, ok bool) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	logs := e.topics[p.topic]
-	if logs == nil {
-		e.topics[p.topic] = map[uint32]emptyLog{} // from now on, writes are recorded
+	log := e.topics[p.topic][p.id]
+	return log.size, log.lastConnection == lastConnection
+}
+
+// begin precedes a request for a topic's statistics, and returns the clock for set. From then on, writes are recorded.
+func (e *emptyLogs) begin(t driver.Topic) (clock uint64) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	if e.topics[t] == nil {
+		e.topics[t] = map[uint32]emptyLog{}
 	}
-	return logs[p.id].size, logs[p.id].lastConnection == lastConnection, e.clock
+	return e.clock
 }
 
 // set caches statistics that were requested at a clock value, except for the partitions

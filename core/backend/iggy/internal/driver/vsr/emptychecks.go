@@ -15,7 +15,7 @@ type emptyChecks struct {
 }
 
 // await waits for other callers' requests until cached returns true. If mustAsk is true, the caller has to request the
-// statistics itself, and then call done, which it may do more than once.
+// statistics itself, and then call done.
 //
 // The request in flight may have begun too early for the caller, but the next one has not. So the caller waits for at
 // most two, and does not queue behind a series of failures.
@@ -26,7 +26,7 @@ func (c *emptyChecks) await(ctx context.Context, t driver.Topic, cached func() b
 		}
 		finished, own := c.join(t)
 		if own {
-			return true, sync.OnceFunc(func() { c.finish(t) })
+			return true, func() { c.finish(t) }
 		}
 		select {
 		case <-finished:
