@@ -9,6 +9,7 @@ import (
 	"time"
 
 	iggcon "github.com/apache/iggy/foreign/go/contracts"
+	ierror "github.com/apache/iggy/foreign/go/errors"
 	"github.com/stretchr/testify/require"
 	"go.uber.org/zap"
 	"go.uber.org/zap/zaptest/observer"
@@ -413,6 +414,26 @@ func TestBrokenWaitingPollIsLoggedAndKeepsItsSession(t *testing.T) {
 			f.Close()
 			require.Zero(t, server.Sessions())
 			require.Empty(t, server.Violations())
+		})
+	}
+}
+
+// The server refuses the waiting poll of a topic that is being deleted, so a single refusal is normal.
+func TestRefusedWaitingPollIsLoggedIfItRepeats(t *testing.T) {
+	for refusals, warnings := range map[int]int{1: 0, 2: 1} {
+		t.Run(fmt.Sprint("refusals ", refusals), func(t *testing.T) {
+			const waitingPoll = 109
+			f, server := fake(t, iggytest.V010)
+			f.Close()
+			core, logs := observer.New(zap.WarnLevel)
+			var err error
+			f.Driver, err = start(t, config(server), driver.Options{Protocol: driver.Protocol010, Log: zap.New(core)})
+			require.NoError(t, err)
+			require.Empty(t, f.read(0))
+			server.Inject(standintest.Fault{Code: waitingPoll, Kind: standintest.Refuse, Status: uint32(ierror.TransientNotAcceptedCode), Times: refusals})
+			defer f.watch(newEnds(0))()
+			require.Eventually(t, func() bool { return server.Waiting() == 1 }, patience, tick)
+			require.Equal(t, warnings, logs.FilterMessageSnippet("a waiting poll has failed").Len())
 		})
 	}
 }

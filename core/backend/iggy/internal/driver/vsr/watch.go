@@ -48,6 +48,8 @@ type nodeWatch struct {
 	// reported has the log end offsets that were passed to Watcher.Arrived. Watcher.Ends may still be behind them, so
 	// the next poll waits from the higher offset, and does not report the same message again.
 	reported map[uint32]uint64
+	// refused and refusedBefore say whether the server has not accepted the latest poll, and the one before it.
+	refused, refusedBefore bool
 }
 
 func (w *nodeWatch) run(ctx context.Context) {
@@ -93,6 +95,7 @@ func (w *nodeWatch) wait(ctx context.Context) time.Duration {
 	w.watcher.Awaited(len(targets))
 	table, err := w.node.Wait(ctx, codec.Wait(w.topic.Stream, w.topic.Name, targets, waitTime), waitTime)
 	w.watcher.Awaited(-len(targets))
+	w.refusedBefore, w.refused = w.refused, false
 	if code := driver.Code(err); code == ierror.NotPrimaryCode || code == ierror.HistoryUnavailableCode {
 		for id, r := range used { // the response does not say which route is out of date
 			topic.fail(id, r)
@@ -111,6 +114,12 @@ func (w *nodeWatch) wait(ctx context.Context) time.Duration {
 func (w *nodeWatch) warn(err error) {
 	if code := driver.Code(err); code == ierror.NotPrimaryCode || code == ierror.HistoryUnavailableCode || isMissingPartition(err) || errors.Is(err, node.ErrNoWaiting) {
 		return
+	}
+	if driver.Code(err) == ierror.TransientNotAcceptedCode {
+		w.refused = true
+		if !w.refusedBefore { // the deletion of a topic ends its waiting poll with that error
+			return
+		}
 	}
 	w.d.waitFailures.Do(func() {
 		w.d.log.Warn("a waiting poll has failed, so native messages reach consumers only after iggy.poll_interval; if this lasts, run doctor --self-test",
