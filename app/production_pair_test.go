@@ -144,8 +144,9 @@ func (o *operator) requireRedundant(values ...string) {
 				require.False(t, f.Check == "replica" && (f.Status == doctor.Warn || f.Status == doctor.Fail), f.Text)
 			}
 			require.Equal(t, m == o.machine("replica"), slices.ContainsFunc(report, func(f doctor.Finding) bool { return f.Check == "replica" && f.Status == doctor.OK }))
+			// A drill ends the replica's run a moment later, and the next run's lag is unknown until it has checked for truncation.
+			m.passesChecklist(t)
 		}, 3*time.Minute, 500*time.Millisecond)
-		m.passesChecklist()
 	}
 }
 

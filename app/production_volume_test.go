@@ -28,7 +28,7 @@ func TestProductionOnAVolume(t *testing.T) {
 	first.serveAlice()
 	first.must("admin", "", "topics create copied --replicas 3 --set min.insync.replicas=2")
 	first.must("admin", "safe\n", "produce copied")
-	first.passesChecklist()
+	first.passesChecklist(t)
 	stop()
 
 	refused := s.run("", spare.flags...)
